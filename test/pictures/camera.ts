@@ -35,8 +35,8 @@ export class Camera implements Disposable {
   }
 
   /** Starts a murmur command that serves a page, on any free port. @returns the page's address */
-  async served(args: readonly string[]): Promise<string> {
-    const server = spawn(process.execPath, [MURMUR, ...args, '--port', '0', '--json'], {
+  async served(args: readonly string[], port: readonly string[] = ['--port', '0']): Promise<string> {
+    const server = spawn(process.execPath, [MURMUR, ...args, ...port, '--json'], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     this.#servers.defer(() => server.kill())

@@ -6,7 +6,7 @@ import type { Camera } from '../camera.ts'
 const SETTLE_MS = 2000
 
 export async function pictures(camera: Camera): Promise<void> {
-  const swarm = await lateMoment(camera, await camera.trained('demo', ['demo', '--steps', '200', '--no-compare']))
+  const swarm = await lateMoment(camera, await camera.trained('demo', ['demo', '--steps', '200', '--no-comparison']))
   for (const colorScheme of ['light', 'dark'] as const)
     await camera.shoot(`dashboard-${colorScheme}`, swarm, { colorScheme }, drawn)
   const stages = await lateMoment(camera, await camera.trained('stages', ['demo', '--stages', '3', '--steps', '100']))
