@@ -160,7 +160,8 @@ export const FIELDS: Record<string, Classified> = {
       result.missing.peer result.missing.name result.quorum result.scores run follow report same
       doneWithin isFull`,
     setup: 'classes',
-    amount: 'plan.steps plan.examples plan.weight',
+    size: 'plan.examples',
+    amount: 'plan.steps plan.weight',
     timing: 'progress.stepMs progress.waitsForNetwork',
     model: 'progress.steppingFrom start result.model',
     decisions: 'reloadedAt diverged diverged.step diverged.recovers stoppedAt result.missing.reason',
@@ -170,7 +171,8 @@ export const FIELDS: Record<string, Classified> = {
   'run/records/report-schema': {
     protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host',
     setup: 'withheld privacy epsilon',
-    amount: 'examples delta weight',
+    size: 'examples delta',
+    amount: 'weight',
     timing: 'waitedMs limitMs density period limit limitedBy',
     model: 'delivered isLow model hash',
     decisions: 'stoppedAt otherModel missing bestModel isOffered isStart',

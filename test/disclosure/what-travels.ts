@@ -9,8 +9,9 @@ const CONTENTS: Record<CategoryName, string> = {
     'Parameters or gradients, optimizer state and copies of shards, with their hashes, samples and distances. Under `sparse`, sketches, singular vectors and the indices of the largest changes, which show the embedding rows that a site has used. All can [leak training data](../guides/privacy.md).',
   buffers:
     "Running statistics, a loop's other buffers and constants, its model's settings, and samples and projections of its frozen weights and unsaved tensors. `local=` keeps each at home.",
+  size: 'The number of examples, and the delta that follows from it. A private site rounds it to two digits.',
   amount:
-    'Numbers of examples and tokens, and the steps, weight and delta that follow from them. A private site rounds its examples to two digits, and counts expected tokens instead of drawn ones.',
+    'Steps, tokens and weight, which can follow from the number of examples if that is sent. A private site counts expected tokens instead of drawn ones.',
   timing: 'Speed, waits, backend, memory, link and traffic. A larger batch takes longer.',
   decisions:
     "The weight given to a partner, refused models and stop votes, which can depend on validation data. Steps with NaN or reloaded weights. That the site [differs from the others](mistakes.md), and by what factor. An enrolled site's state and error code.",
