@@ -27,6 +27,8 @@ export interface DisclosureComponents extends GuaranteeSources {
 export interface DisclosureInit {
   /** Whether other sites get this site's losses and metrics. @default as before a restart; else true, unless it protects its data */
   shareMetrics?: boolean | undefined
+  /** Categories that this site does not send, whatever else would allow them. @default none */
+  withholds?: readonly CategoryName[] | undefined
 }
 
 /**
@@ -55,7 +57,7 @@ export class Disclosure {
   }
 
   allows(category: CategoryName): boolean {
-    return maySend(category, this)
+    return maySend(category, this) && !this.#init.withholds?.includes(category)
   }
 
   /** Returns the vitals without the readings and concerns that this site may not send. */
