@@ -59,7 +59,7 @@ const options = settings(
     }),
     expertDelay: z.number().min(0).max(0.5).optional().register(keyDocumentation, {
       description:
-        'The share of the run at whose start the expert is left out, up to one epoch or 200 steps. New runs get 0.4, unless they set `skipExpertEvery`.',
+        'The share of the run at whose start the expert is left out, up to two epochs or 200 steps. New runs get 0.25, unless they set `skipExpertEvery`.',
       source: 'docs/internals/decisions/measured-defaults.md',
     }),
     skipExpertEvery: z
@@ -69,7 +69,7 @@ const options = settings(
       .refine(every => every !== 1, '0, or at least 2')
       .optional()
       .register(keyDocumentation, {
-        description: 'One step in this many leaves the expert out; 0: none.',
+        description: 'One step in this many leaves the expert out; 0: none. New runs get 8.',
         unit: 'steps',
         source: 'docs/internals/decisions/measured-defaults.md',
       }),

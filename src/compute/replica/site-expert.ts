@@ -13,8 +13,11 @@ import { TrainedRanges } from './trained-ranges.ts'
 /** An expert's share of the run's learning rate, where the run names none, as under privacy. */
 const EXPERT_RATE = 1
 
-/** The most steps of `expertDelay`. A long plan may be stopped early, and its sites must have experts by then. */
-const LONGEST_DELAY = 200
+/**
+ * The limits of `expertDelay`. A shared adapter that has memorized the examples would leave the expert nothing to learn,
+ * and a long plan may be stopped early.
+ */
+const LONGEST_DELAY = { epochs: 2, steps: 200 }
 
 /**
  * The state of a pinned expert, which has the same tensors as the shared adapter. An optimizer of age 0 needs no state.
@@ -115,13 +118,14 @@ export class SiteExpert {
 
   /**
    * Prepares a step. The first ones leave the expert out, so that the shared adapter learns what all sites have in
-   * common, and is good alone. They end with the first epoch: a shared adapter that has memorized the examples leaves
-   * the expert nothing to learn. The choice does not depend on what the examples say, so it costs no privacy.
+   * common, and a few later ones keep it good alone. The choice does not depend on what the examples say, so it costs
+   * no privacy.
    * @param age the number of updates that the shared adapter's optimizer has made
    */
   beginStep(age: number, { step, share }: UpdateInit['position'] = { step: Infinity, share: 1 }): void {
     const { skipExpertEvery: every = 0, expertDelay = 0, epochSteps } = this.#init
-    const isEarly = share <= expertDelay && step <= Math.min(epochSteps || Infinity, LONGEST_DELAY)
+    const { epochs, steps } = LONGEST_DELAY
+    const isEarly = share <= expertDelay && step <= Math.min(epochs * epochSteps || Infinity, steps)
     this.#isSkipped = (expertDelay > 0 && isEarly) || (every > 0 && (age + 1) % every === 0)
     this.#gradients.fill(0)
   }

@@ -29,10 +29,11 @@ const INNER_BY_WIDTH = 3
 /** The warm-up of a run with `time`, in steps. A slow site may make only a few dozen before the deadline. */
 const TIMED_WARMUP = 4
 /**
- * A site's expert is left out for this first share of the run, and its higher `rate` makes up for that:
+ * A site's expert is left out for this first share of the run and then of one step in `skipEvery`, and its higher
+ * `rate` makes up for that:
  * docs/internals/decisions/measured-defaults.md#experts.
  */
-const EXPERT = { delay: 0.4, rate: 2 }
+const EXPERT = { delay: 0.25, skipEvery: 8, rate: 2 }
 
 const always = (): boolean => true
 
@@ -242,6 +243,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
     key: 'model.expertDelay',
     value: ({ model }) => when(hasSiteExperts(model) && model.skipExpertEvery === undefined, EXPERT.delay),
   },
+  { stage: 'start', key: 'model.skipExpertEvery', value: run => when(hasSiteExperts(run.model), EXPERT.skipEvery) },
   // Under privacy a higher rate would also multiply the expert's noise, which no other site averages out.
   {
     stage: 'start',

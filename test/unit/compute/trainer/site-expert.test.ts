@@ -167,7 +167,7 @@ test.serial('under differential privacy, a step that skips the expert has all of
 
 for (const [end, settings, expertDelay, steps] of [
   ['its share of the run', { steps: 8 }, 0.25, 2],
-  ['the first epoch', { steps: 1000, batch: 4 }, 0.25, 3],
+  ['two epochs', { steps: 1000, batch: 4 }, 0.25, 6],
   ['no step, without a delay', { steps: 8 }, undefined, 0],
 ] as const)
   test.serial(`the shared adapter trains alone for ${end}`, async t => {
@@ -187,8 +187,8 @@ test('new runs begin without the expert, and double its rate', t => {
     const run = resolveDefaults(given, { start: {} })
     return ['model.expertDelay', 'model.expertRate', 'model.skipExpertEvery'].map(key => settingAt(run, key))
   }
-  t.deepEqual(defaults({ expert: true }), [0.4, 2, undefined])
-  t.deepEqual(defaults({ expert: true, frozenA: true }), [0.4, undefined, undefined])
+  t.deepEqual(defaults({ expert: true }), [0.25, 2, 8])
+  t.deepEqual(defaults({ expert: true, frozenA: true }), [0.25, undefined, 8])
   t.deepEqual(defaults({ expert: true, skipExpertEvery: 0, expertRate: 1 }), [undefined, 1, 0])
   t.deepEqual(defaults({}), [undefined, undefined, undefined])
   t.notThrows(() => defaults({ expert: false, skipExpertEvery: 3, expertRate: 2 }))
