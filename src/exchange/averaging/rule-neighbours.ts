@@ -39,11 +39,16 @@ const MOST_TOPOLOGIES = 16
 export class RuleNeighbours {
   readonly #context: TopologyContext
   readonly #length: number
+  readonly #allocate: () => Float32Array
   readonly #topologies = new Map<string, Topology>()
   readonly #buffers: Float32Array[] = []
 
-  /** @param length the number of values in the model */
-  constructor(context: TopologyContext, length: number) {
+  /**
+   * @param length the number of values in the model
+   * @param allocate gives a vector of that length, in the memory where SIMD loops reach it
+   */
+  constructor(context: TopologyContext, length: number, allocate: () => Float32Array) {
+    this.#allocate = allocate
     this.#context = context
     this.#length = length
   }
@@ -52,7 +57,7 @@ export class RuleNeighbours {
     const { members, self, round } = group
     let [exchanges, buffers] = [0, 0]
     const take = (length: number): Float32Array => {
-      this.#buffers[buffers] ??= new Float32Array(this.#length)
+      this.#buffers[buffers] ??= this.#allocate()
       return this.#buffers[buffers++]!.subarray(0, length)
     }
     const exchange: NeighbourCalls['exchange'] = (named, values, codec = 'float32') => {

@@ -30,14 +30,14 @@ export function synchronousAverager(
   init: Parameters<typeof averagerOf>[1],
   createRule: (allocate: Allocate) => Rule,
 ): Averager {
-  return averagerOf(components, init, allocate => mixingOf(createRule(allocate), components))
+  return averagerOf(components, init, allocate => mixingOf(createRule(allocate), components, allocate))
 }
 
-function mixingOf(rule: Rule, { shards, lastStep, run, regionOf }: AveragerComponents): Mixing {
+function mixingOf(rule: Rule, { shards, lastStep, run, regionOf }: AveragerComponents, allocate: Allocate): Mixing {
   const longest = shards.reduce((sum, { length }) => sum + length, 0)
   const shared = new RuleState(rule.sharedState ?? {}, longest)
   const site = new SiteState(rule.siteState ?? {})
-  const neighbours = new RuleNeighbours({ seed: run, regionOf }, longest)
+  const neighbours = new RuleNeighbours({ seed: run, regionOf }, longest, allocate)
   let starting: Float32Array
   const inRound = (hook: 'mix' | 'reduce') => async (group: PeerGroup, values: Float32Array, name?: SumName) => {
     const action = name ? await agreeOnSum(group, name) : 'sum'
