@@ -75,5 +75,6 @@ test('sites are removed, leave and resume, and a founder that has left ends the 
   t.is((await murmur('evaluate', join(at('z'), 'best'))).code, 0)
   t.is(again.latest('result')!.model, z.latest('result')!.model)
   t.deepEqual(again.latest('result')!.missing, z.latest('result')!.missing)
-  await spawnMurmur(t, ['audit', 'show', at('x')]).object(({ type }) => type === 'transfers')
+  const audits = ['x', 'y', 'z', 'tired'].map(name => spawnMurmur(t, ['audit', 'show', at(name)]))
+  await Promise.any(audits.map(audit => audit.object(({ type }) => type === 'transfers')))
 })

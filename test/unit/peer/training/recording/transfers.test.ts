@@ -51,6 +51,7 @@ for (const [protocol, role, content] of [
 test('a refusal, a declined offer and an undeclared protocol are no transfers', async t => {
   const message = (bytes: number) => (channel: Channel) => channel.send(new Uint8Array(bytes), never)
   t.deepEqual(await audited(idOf('state'), 'responder', message(40)), [])
+  t.deepEqual(await audited(idOf('state'), 'responder', message(268)), [], 'a manifest alone')
   t.deepEqual(await audited(idOf('candidate'), 'initiator', message(200)), [])
   t.deepEqual(await audited('/own/state/1.0.0', 'responder', values), [])
 })
