@@ -9,6 +9,13 @@ export interface Delivery {
    * rises with the final flush.
    */
   delivered: number
+  /**
+   * The mean number of steps that this site's recent changes took to reach the shared model. A stored report may lack
+   * it.
+   */
+  lateSteps?: number | undefined
+  /** Whether this site's link is too slow for the others' updates, so that it gets them merged. */
+  takesMerged?: boolean | undefined
   /** What prevents the site from sending more. */
   limit: 'none' | 'processor' | 'link'
   /** The peer id of the site whose link is the limit, which may be this site. Set only if `limit` is `link`. */
@@ -20,6 +27,9 @@ export interface SiteDelivery extends Delivery {
   /** Whether `delivered` is too little for this point of the run. */
   isLow: boolean
 }
+
+/** The most milliseconds for which a site goes on sending its changes after its last step. */
+export const LONGEST_FLUSH_MS = 300_000
 
 /** Milliseconds for which a site reports the same figures before it measures again. */
 export const DELIVERY_RENEWAL_MS = 10_000

@@ -22,6 +22,8 @@ export const logCounts = z.object({
   base: shortHash,
   counts: countsByLog,
   retired: z.object({ logs: z.int().min(0), updates: z.int().min(0), digest: shortHash }).optional(),
+  /** Whether the values only approximate those updates, because a link had time only for merged or rounded ones. */
+  isInexact: z.boolean().optional(),
 })
 
 export type LogCounts = z.output<typeof logCounts>

@@ -5,6 +5,7 @@ import { copyLong, hashLong, type LongVector, readRange, release, writeRange } f
 import { scratchOf } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { sha256Of } from '../../core/sha256.ts'
+import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 import { warn } from '../../core/telemetry.ts'
 import { addScaled, allFinite, sumOfSquares } from '../../core/vector.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
@@ -37,7 +38,7 @@ interface AgreementComponents extends SparseComponents, SparseState {
 
 /**
  * Brings all sites to one model at the end of a run with `sparse` averaging. Sites stop taking new updates, fetch those
- * that any of them holds, and vote with a digest of their model. Digests differ only after a fork, or where a sum has
+ * that any of them holds, and vote with a digest of their model. Digests differ after a fork, after merged updates, or where a sum has
  * grown too large for float32 to add exactly. The minority then *repairs* its model: it fetches the pieces that differ.
  */
 export class Agreement {
@@ -53,6 +54,8 @@ export class Agreement {
   readonly #pieces: (Span & { isTrained: boolean })[]
   /** The digests of all pieces, which only a repair needs. */
   #digests: Promise<string> | undefined
+  /** The numbers of other sites' repairs that this site is answering, and has answered. */
+  readonly #repairs = { open: 0, served: 0 }
 
   constructor(components: AgreementComponents) {
     this.#c = components
@@ -71,10 +74,12 @@ export class Agreement {
     // Votes are awaited for longer than another site can take to cast its own, whoever holds it up.
     const votingEnd = clock.now() + 2 * waitMs + SILENCE_MS
     const closed = await this.#awaitAll(sites, ({ isClosed }) => isClosed, clock.now() + waitMs, signal)
+    const takesWholeModel = sum.version.isInexact && closed.values().some(({ isInexact }) => !isInexact)
     // At the deadline the site votes with the updates that it has. A repair makes up for the rest.
-    await settledDeadline(clock, waitMs, 'the last updates', signal, inner => this.#complete(closed, inner)).catch(() =>
-      signal.throwIfAborted(),
-    )
+    if (!takesWholeModel)
+      await settledDeadline(clock, waitMs, 'the last updates', signal, inner => this.#complete(closed, inner)).catch(
+        () => signal.throwIfAborted(),
+      )
     await this.#c.idle()
     for (const range of ranges) await sum.fold(range)
     this.#digests = undefined
@@ -84,9 +89,11 @@ export class Agreement {
     const voters = (): PeerId[] => sites().filter(site => closed.has(site))
     const votes = await this.#awaitAll(voters, ({ digest }) => digest !== undefined, votingEnd, signal)
     const members = [...votes.set(transport.id, this.vote).keys()].sort()
+    const inexact = ([site]: PeerId[]): number => Number(votes.get(site!)!.isInexact ?? false)
     const candidates = branchesOf(votes).flatMap(branch =>
       [...Map.groupBy(branch, site => votes.get(site)!.digest).values()].sort(
-        (a, b) => b.length - a.length || updatesIn(votes.get(b[0]!)!) - updatesIn(votes.get(a[0]!)!),
+        (a, b) =>
+          inexact(a) - inexact(b) || b.length - a.length || updatesIn(votes.get(b[0]!)!) - updatesIn(votes.get(a[0]!)!),
       ),
     )
     // Computed at all sites at once, so that no repair waits for them.
@@ -96,12 +103,29 @@ export class Agreement {
       this.holders = holders
       if (votes.get(holders[0]!)!.digest === this.vote.digest || (await this.#adopt(holders, votes, signal))) break
     }
+    if (this.holders[0] === transport.id && candidates.slice(1).some(inexact)) await this.#awaitRepairs(signal)
     return members
+  }
+
+  /** Stays while sites with slow links fetch the model, which may take longer than any site waits for a result. */
+  async #awaitRepairs(signal: AbortSignal): Promise<void> {
+    const { clock, sum } = this.#c
+    const began = clock.now()
+    const isAwaited = (): boolean =>
+      this.#repairs.open > 0 || (this.#repairs.served === 0 && clock.now() < began + SILENCE_MS)
+    while (isAwaited() && clock.now() < began + SILENCE_MS + sum.values.byteLength / SLOWEST_LINK)
+      await clock.sleep(ASKING_MS.most, signal)
   }
 
   /** Answers a site that repairs its model: compares its digests with this site's, and sends the pieces that differ. */
   async answerRepair(channel: Channel, signal: AbortSignal): Promise<void> {
     if (!this.vote) throw new ExchangeRefused('busy')
+    this.#repairs.open++
+    await this.#sendPieces(channel, signal).finally(() => this.#repairs.open--)
+    this.#repairs.served++
+  }
+
+  async #sendPieces(channel: Channel, signal: AbortSignal): Promise<void> {
     const own = await this.#ownDigests()
     await whileMoving(this.#c, channel, signal, async inner => {
       const theirs = new TextDecoder().decode(await receiveBytes(channel, own.length, inner))
@@ -193,7 +217,12 @@ export class Agreement {
       sum.hashes.delete(sum.version)
       for (const { start, end } of this.#pieces.filter((_, i) => differ[i]))
         await readRange(staged, start, sum.values.subarray(start, end))
-      sum.version = { base: wanted.base, counts: wanted.counts, retired: wanted.retired }
+      sum.version = {
+        base: wanted.base,
+        counts: wanted.counts,
+        retired: wanted.retired,
+        ...(wanted.isInexact && { isInexact: true }),
+      }
       this.#remember(sha256)
     } finally {
       release(staged)

@@ -22,6 +22,11 @@ const PROJECTION = Float32Array.from({ length: SAMPLED }, (_, i) => scramble(SAM
 /** The number of set bits in each byte. */
 const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
+/** The number of steps after which a change counts half in `waitedSteps`. */
+const HALF_LIFE = 200
+
+const sumOfSizes = (values: Float32Array): number => values.reduce((sum, value) => sum + Math.abs(value), 0)
+
 export const sketchesLength = ({ matrices }: Range): number => SKETCH_BYTES * matrices.length
 
 /**
@@ -39,6 +44,10 @@ export class ChangeSample {
   readonly #owed = new Float32Array(SAMPLED)
   /** The change that counts as delivered. */
   readonly #sent = new Float32Array(SAMPLED)
+  /** The change of the steps since the last update. */
+  readonly #fresh = new Float32Array(SAMPLED)
+  /** Decaying sums of the changes' sizes, and of those sizes times the steps for which they were unsent. */
+  #queue = { entered: 0, waited: 0 }
   #sketch: Uint8Array | undefined
 
   constructor({ start, end }: Span) {
@@ -56,6 +65,11 @@ export class ChangeSample {
   get delivered(): number | undefined {
     const squares = sumOfSquares(this.#changed)
     return squares > 0 ? Math.min(1, Math.max(0, dotProduct(this.#sent, this.#changed) / squares)) : undefined
+  }
+
+  /** The mean number of steps for which a change has lately waited for an update, by Little's law. */
+  get waitedSteps(): number {
+    return this.#queue.waited / (this.#queue.entered || 1)
   }
 
   /** The norm of the unsent change over that of the whole change. */
@@ -91,6 +105,17 @@ export class ChangeSample {
   /** Samples a change as it is added to what is unsent. @param change the change of the values from `start` on */
   onChange(start: number, change: Float32Array): void {
     this.#gather(start, change, this.#changed, 1)
+    this.#gather(start, change, this.#fresh, 0)
+  }
+
+  /** Call it after each update during training, and after `onUnsent`. @param steps the steps since the last one */
+  onPublished(steps: number): void {
+    const [memory, fresh] = [0.5 ** (steps / HALF_LIFE), sumOfSizes(this.#fresh)]
+    const { entered, waited } = this.#queue
+    this.#queue = {
+      entered: memory * entered + fresh,
+      waited: memory * waited + steps * (sumOfSizes(this.#owed) + fresh / 2),
+    }
   }
 
   /**

@@ -1,10 +1,10 @@
 import { discard } from '../../core/debug-log.ts'
-import { lowerMedian } from '../../core/median.ts'
+import { lowerMedian, median } from '../../core/median.ts'
 import { receiveMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { receiveBytes } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
-import { LinkMeter, slowPath } from './link-meter.ts'
+import { LinkMeter, slowPaths } from './link-meter.ts'
 import { ask, positionSchema, SILENCE_MS, sendUpdate, TAKEN, whileMoving } from './protocol.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import type { StreamTally, Traffic } from './traffic.ts'
@@ -12,6 +12,9 @@ import type { SignedUpdate } from './update-store.ts'
 
 /** Milliseconds until a failed stream is opened again. */
 const RETRY_MS = { first: 250, most: 8000 }
+
+/** The milliseconds between two questions to a site that takes merged updates, whether it still does. */
+const MERGED_MS = 4000
 
 /** The most unconfirmed updates that a path's meter tracks. A longer backlog says nothing about the link. */
 const MOST_MEASURED = 1024
@@ -28,6 +31,14 @@ const FIRST_WINDOW = 3
  */
 const AT_ONCE = 4
 
+/** The longest backlog that is sent without asking whether the receiver holds a fork. */
+const UNASKED_BACKLOG = 8
+
+interface FeedsComponents extends SparseComponents {
+  /** Asks a site whether stored updates can bring it and this one to the same model. */
+  canMerge(site: PeerId, signal: AbortSignal): Promise<boolean>
+}
+
 /** The state of the delivery of this site's updates to one other site. */
 interface Feed {
   over: AbortController
@@ -37,6 +48,8 @@ interface Feed {
   /** The number of streams in a row that have failed. */
   failures: number
   hasRefused: boolean
+  /** Whether the site takes merged updates instead. Its link then limits nothing here. */
+  takesMerged?: boolean | undefined
   meter?: LinkMeter | undefined
 }
 
@@ -45,21 +58,33 @@ interface Feed {
  * confirmations, from which `Schedule` learns how much the links carry.
  */
 export class Feeds {
-  readonly #c: SparseComponents
+  /** The bytes a millisecond that all paths together carried when they were last measured; undefined before that. */
+  bytesPerMs: number | undefined
+  readonly #c: FeedsComponents
   readonly #sum: SharedSum
   readonly #traffic: Traffic
   readonly #feeds = new Map<PeerId, Feed>()
   #latest = { at: 0, spreadMs: 0 }
 
-  constructor(components: SparseComponents, sum: SharedSum, traffic: Traffic) {
+  constructor(components: FeedsComponents, sum: SharedSum, traffic: Traffic) {
     this.#c = components
     this.#sum = sum
     this.#traffic = traffic
   }
 
+  /** The feeds of the sites that take this site's updates. */
+  get #direct(): Feed[] {
+    return [...this.#feeds.values()].filter(({ takesMerged }) => !takesMerged)
+  }
+
   /** Whether all sites that can be reached hold all of this site's updates. */
   get isDrained(): boolean {
-    return this.#feeds.values().every(feed => this.#backlogOf(feed) <= 0)
+    return this.#direct.every(feed => this.#backlogOf(feed) <= 0)
+  }
+
+  /** Whether a site that is present lacks more of this site's updates than are usually under way. */
+  get hasBacklog(): boolean {
+    return this.#direct.some(({ confirmed }) => this.#published - confirmed > UNASKED_BACKLOG)
   }
 
   /**
@@ -67,7 +92,7 @@ export class Feeds {
    * cost the others anything.
    */
   get usualBacklog(): number {
-    const feeds = [...this.#feeds.values()]
+    const feeds = this.#direct
     const since = this.#c.clock.now() - SILENCE_MS / 4
     const moving = feeds.filter(
       feed => feed.confirmedAt > since || (feed.confirmedAt > 0 && feed.confirmed >= this.#published - 1),
@@ -90,12 +115,27 @@ export class Feeds {
     return lowerMedian([...this.#feeds.values()].flatMap(({ meter }) => meter?.roundTripMs ?? []))
   }
 
+  /** The sites whose links are much slower than the rest, the slowest first. */
+  get slow(): PeerId[] {
+    const paths = [...this.#feeds].flatMap(([site, { meter }]) =>
+      meter?.isMeasured ? { site, ms: Math.max(1, meter.ownDelayMs - this.#turnOf(site)) } : [],
+    )
+    return slowPaths(paths, this.#latest.spreadMs).map(({ site }) => site)
+  }
+
   /** The site whose link limits the size of updates. If all paths are alike, it is this site. */
   get bottleneck(): PeerId {
-    const paths = [...this.#feeds].flatMap(([site, { meter }]) =>
-      meter ? { site, ms: Math.max(1, meter.delayMs - this.#turnOf(site)) } : [],
-    )
-    return slowPath(paths, this.#latest.spreadMs)?.site ?? this.#c.transport.id
+    return this.slow[0] ?? this.#c.transport.id
+  }
+
+  /** The milliseconds that an update usually takes to arrive. */
+  get transitMs(): number {
+    return lowerMedian([...this.#feeds.values()].flatMap(({ meter }) => meter?.delayMs ?? [])) + this.roundTripMs / 2
+  }
+
+  /** Whether a site takes merged updates, and so none from this one. */
+  takesMerged(site: PeerId): boolean {
+    return this.#feeds.get(site)?.takesMerged ?? false
   }
 
   /** The sites that have refused this site's next update as too large. */
@@ -104,7 +144,7 @@ export class Feeds {
   }
 
   /**
-   * Returns the `LinkMeter.budget` of the slowest path, since every site needs every update, or undefined if no path is
+   * Returns the `LinkMeter.budget` of the slowest path, since each needs to carry every update, or undefined if no path is
    * measured.
    */
   budget(intervalMs: number, updates: number): number | undefined {
@@ -120,7 +160,7 @@ export class Feeds {
 
   /** Whether all paths are known to have much room. */
   hasRoom(intervalMs: number): boolean {
-    return this.#feeds.values().every(({ meter }) => meter?.isMeasured && !meter.isBusy(intervalMs))
+    return this.#direct.every(({ meter }) => meter?.isMeasured && !meter.isBusy(intervalMs))
   }
 
   /** Whether updates queue up on most paths. One site that hangs must not stop those to the others. */
@@ -130,12 +170,12 @@ export class Feeds {
       meter?.isMeasured
         ? meter.isCongested(intervalMs, now)
         : failures === 0 && this.#published - confirmed >= FIRST_WINDOW
-    return 2 * [...this.#feeds.values()].filter(isQueued).length > this.#feeds.size
+    return 2 * this.#direct.filter(isQueued).length > this.#direct.length
   }
 
   /** Whether this site's update with this number is still on its way to most sites. One that hangs does not count. */
   isInFlight(number: number): boolean {
-    const feeds = [...this.#feeds.values()]
+    const feeds = this.#direct
     return 2 * feeds.filter(({ confirmed, failures }) => failures === 0 && confirmed <= number).length > feeds.length
   }
 
@@ -159,6 +199,8 @@ export class Feeds {
     this.#latest = { at: this.#c.clock.now(), spreadMs: this.#feeds.size > AT_ONCE ? spreadMs : 0 }
     for (const { meter, confirmed } of this.#feeds.values())
       if (number - confirmed < MOST_MEASURED) meter?.sent(number, body.length, this.#c.clock.now())
+    const rates = this.#direct.flatMap(({ meter }) => meter?.bytesPerMs || [])
+    if (rates.length > 0) this.bytesPerMs = rates.length * median(rates)
   }
 
   /**
@@ -182,6 +224,7 @@ export class Feeds {
       if (feed.confirmed >= this.#published) await this.#sum.changed.wait(SILENCE_MS, signal)
       else if (!(await this.#feed(site, feed)))
         await this.#c.clock.sleep(Math.min(RETRY_MS.most, RETRY_MS.first * 2 ** (feed.failures - 1)), signal)
+      else if (feed.takesMerged) await this.#c.clock.sleep(MERGED_MS, signal)
     }
   }
 
@@ -195,19 +238,25 @@ export class Feeds {
       await ask(
         this.#c,
         site,
-        { type: 'feed', run, base: version.base, session: own.session },
+        { type: 'feed', run, base: version.base, session: own.session, published: this.#published },
         signal,
         async channel => {
           tally = this.#traffic.open('initiator', channel)
           const began = clock.now()
-          const { from } = await whileMoving(this.#c, channel, signal, inner =>
+          const { from, takesMerged } = await whileMoving(this.#c, channel, signal, inner =>
             receiveMessage(channel, positionSchema, inner),
           )
+          feed.takesMerged = takesMerged
+          if (takesMerged) return void Object.assign(feed, { meter: undefined, failures: 0 })
           // Some updates may have reached the receiver through other sites.
           for (let number = feed.confirmed; number < Math.min(from, this.#published); number++)
             feed.meter?.confirmed(number, clock.now())
           feed.confirmed = Math.min(from, this.#published)
           feed.meter ??= new LinkMeter(clock.now() - began)
+          // One side of a fork gives its updates up, and a part of them would only harm the other's model.
+          if (this.#published - feed.confirmed > UNASKED_BACKLOG && !(await this.#c.canMerge(site, signal)))
+            throw new ExchangeRefused('too-stale')
+          this.#measureBacklog(feed)
           await this.#stream(channel, feed, tally)
         },
       )
@@ -225,6 +274,13 @@ export class Feeds {
     } finally {
       tally?.end('ok')
     }
+  }
+
+  /** Tells a feed's meter of the updates that are older than its stream, since later ones have to wait for them. */
+  #measureBacklog({ meter, confirmed }: Feed): void {
+    const { own, store } = this.#sum
+    for (let number = confirmed; number < Math.min(this.#published, confirmed + MOST_MEASURED); number++)
+      meter?.sent(number, store.get(own.id, number)?.body.length ?? 1, this.#c.clock.now())
   }
 
   /**
@@ -260,8 +316,6 @@ export class Feeds {
         }
         const update = store.get(own.id, next++)
         if (!update) throw new ExchangeRefused('too-stale')
-        // The update may be older than the meter.
-        if (!feed.meter?.isMeasured) feed.meter?.sent(update.number, update.body.length, clock.now())
         const early = Math.floor(this.#latest.at + this.#turnOf(channel.peer) - clock.now())
         if (early > 0 && next === this.#published) await clock.sleep(early, signal)
         await whileMoving(this.#c, channel, signal, inner => sendUpdate(channel, update, inner))

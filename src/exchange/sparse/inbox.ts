@@ -1,4 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
+import type { LogCounts } from '../../core/log-counts.ts'
+import { remember } from '../../core/remember.ts'
 import { sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
@@ -7,8 +9,8 @@ import { type Request, receiveUpdate, sendBytes, signedBytes, TAKEN, whileMoving
 import type { Schedule } from './schedule.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import type { Traffic } from './traffic.ts'
-import { decodeUpdate } from './update.ts'
-import { growthOver, type UpdateBound } from './update-bound.ts'
+import { decodeUpdate, type Update } from './update.ts'
+import { growthOver, isPlausible, type UpdateBound } from './update-bound.ts'
 import { type Log, logOf, type SignedUpdate } from './update-store.ts'
 
 /**
@@ -22,6 +24,8 @@ const DOUBT_MS = 5000
  * Further ones wait until the range is folded, which adds the pending ones to its values.
  */
 const MOST_PENDING = 8
+
+const MOST_SITES = 256
 
 /** The objects that the classes of `sparse` averaging share at one site. */
 export interface SparseState {
@@ -37,6 +41,10 @@ export interface SparseState {
  * model exactly once.
  */
 export class Inbox {
+  /** Whether this site takes merged updates at present, and so no others. */
+  takesMerged = false
+  /** For each site: its log, and that log's length when the site last opened a feed. */
+  readonly #announced = new Map<PeerId, { log: string; count: number }>()
   readonly #c: SparseComponents & SparseState
   readonly #onUpdate: () => void
 
@@ -45,13 +53,28 @@ export class Inbox {
     this.#onUpdate = onUpdate
   }
 
+  /** Whether updates that a site published while it was out of reach have yet to arrive. */
+  lacksBacklogOf(site: PeerId): boolean {
+    const announced = this.#announced.get(site)
+    return announced !== undefined && this.#c.sum.count(announced.log) < announced.count
+  }
+
   /** Takes updates from their author, until the stream ends. */
-  async answerFeed(channel: Channel, { base, session }: Request<'feed'>, signal: AbortSignal): Promise<void> {
+  async answerFeed(
+    channel: Channel,
+    { base, session, published = 0 }: Request<'feed'>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { sum } = this.#c
     // `base` is a hash of the parameters to which the updates are added.
     if (base !== sum.version.base) throw new ExchangeRefused('mismatch')
     const log = logOf({ author: channel.peer, session })
     const from = sum.count(log.id)
+    if (this.takesMerged)
+      return await whileMoving(this.#c, channel, signal, inner =>
+        sendMessage(channel, { from, takesMerged: true }, inner),
+      )
+    remember(this.#announced, channel.peer, { log: log.id, count: published }, MOST_SITES)
     const reply = (answer: number): Promise<void> =>
       whileMoving(this.#c, channel, signal, inner => sendBytes(channel, Uint8Array.of(answer), inner))
     await whileMoving(this.#c, channel, signal, inner => sendMessage(channel, { from }, inner))
@@ -87,10 +110,37 @@ export class Inbox {
     }
   }
 
+  /**
+   * Takes a merged update. No author has signed it, so this site has only its sender's word, as when it fetches a model.
+   * @param init the counts that the update stands for, and the version object of the model that it is meant for
+   */
+  async takeMerged(
+    body: Uint8Array,
+    { counts, version }: { counts: LogCounts['counts']; version: object },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { sum, bound, ranges, clock, sites } = this.#c
+    const update = await decodeUpdate(body, ranges, clock, sum.simd)
+    if (!isPlausible(update, sum.norm)) throw new ExchangeRefused('too-far')
+    while (!this.#hasRoomFor(update) && !signal.aborted) await sum.changed.wait(DOUBT_MS, signal)
+    signal.throwIfAborted()
+    if (version !== sum.version) throw new ExchangeRefused('mismatch')
+    // The size is that of one author's update, and this site's own are bounded by it.
+    for (const site of sites()) bound.note(site, { ...update, chunks: [] }, false)
+    sum.addMerged(update, counts)
+    this.#onUpdate()
+  }
+
+  #hasRoomFor({ part }: Update): boolean {
+    const { sum, sites } = this.#c
+    return sum.pending[part.index]!.length < MOST_PENDING * (1 + sites().length)
+  }
+
   async #take(signed: SignedUpdate, sender: PeerId, signal: AbortSignal): Promise<void> {
     const { sum, bound, influence, schedule, transport, clock, run, ranges, sites } = this.#c
     const { version } = sum
     const { id, author } = signed.log
+    if (this.takesMerged) throw new ExchangeRefused('busy')
     if (signed.number < sum.count(id)) return
     const isForged =
       (await transport.signatures?.verify(author, signedBytes(run, version.base, signed), signed.signature)) === false
@@ -105,11 +155,12 @@ export class Inbox {
     const init = { isRelayed: sender !== author, isFirst: signed.number === 0, modelNorm: sum.norm }
     for (const end = clock.now() + DOUBT_MS; ; await sum.changed.wait(DOUBT_MS, signal)) {
       signal.throwIfAborted()
+      if (this.takesMerged) throw new ExchangeRefused('busy')
       if (signed.number < sum.count(id)) return
       if (version !== sum.version || signed.number > sum.count(id)) throw new ExchangeRefused('mismatch')
       bound.meet([transport.id, ...sites()])
       const isAdmitted = bound.admits(author, update, init)
-      if (isAdmitted && sum.pending[update.part.index]!.length < MOST_PENDING * (1 + sites().length)) break
+      if (isAdmitted && this.#hasRoomFor(update)) break
       if (!isAdmitted && clock.now() >= end) throw new ExchangeRefused('too-far')
     }
     bound.note(author, update, init.isFirst)

@@ -22,13 +22,13 @@ const CONGESTED = 4
 const SLOWER = 5
 
 /**
- * Returns the path whose far end has a much slower link than the rest, if there is one.
+ * Returns the paths whose far ends have much slower links than the rest, the slowest first.
  * @param paths the paths, with their delays beyond a round trip
  * @param spreadMs the time over which an update leaves for all sites
  */
-export function slowPath<Path extends { ms: number }>(paths: readonly Path[], spreadMs: number): Path | undefined {
-  const [slowest] = paths.toSorted((a, b) => b.ms - a.ms)
-  return slowest && slowest.ms > SLOWER * lowerMedian(paths.map(({ ms }) => ms)) + spreadMs ? slowest : undefined
+export function slowPaths<Path extends { ms: number }>(paths: readonly Path[], spreadMs: number): Path[] {
+  const usual = lowerMedian(paths.map(({ ms }) => ms))
+  return paths.filter(({ ms }) => ms > SLOWER * usual + spreadMs).sort((a, b) => b.ms - a.ms)
 }
 
 /**
@@ -43,7 +43,7 @@ export class LinkMeter {
    * The mean size and time of updates. It is weighted by bytes, because a range with little to send, such as an
    * embedding, says little about the link.
    */
-  #mean = { bytes: 0, ms: 0, weight: 0 }
+  #mean = { bytes: 0, own: 0, ms: 0, weight: 0 }
 
   constructor(roundTripMs: number) {
     this.#roundTripMs = roundTripMs
@@ -62,6 +62,19 @@ export class LinkMeter {
     return Math.max(0, this.#mean.ms - this.#roundTripMs)
   }
 
+  /**
+   * How long an update takes beyond a round trip, without the time of those ahead of it. So a backlog does not make a
+   * link seem slow.
+   */
+  get ownDelayMs(): number {
+    return this.isMeasured ? (this.delayMs * this.#mean.own) / this.#mean.bytes : 0
+  }
+
+  /** The rate at which the path carries updates; 0 before any measurement. */
+  get bytesPerMs(): number {
+    return this.#mean.bytes / Math.max(1, this.delayMs)
+  }
+
   /** Records that the update with this number and `own` bytes has left. */
   sent(number: number, own: number, now: number): void {
     if (this.#flying.has(number)) return
@@ -75,10 +88,11 @@ export class LinkMeter {
     if (!update) return undefined
     this.#flying.delete(number)
     const latest = { bytes: update.bytes, ms: Math.max(1, now - update.at) }
-    const { bytes, ms } = this.#mean
+    const { bytes, own, ms } = this.#mean
     const weight = MEMORY * this.#mean.weight + update.own
     const share = update.own / weight
-    this.#mean = { bytes: bytes + share * (latest.bytes - bytes), ms: ms + share * (latest.ms - ms), weight }
+    const mix = (mean: number, value: number): number => mean + share * (value - mean)
+    this.#mean = { bytes: mix(bytes, latest.bytes), own: mix(own, update.own), ms: mix(ms, latest.ms), weight }
     this.#roundTripMs = Math.min(this.#roundTripMs, latest.ms)
     return latest.ms
   }

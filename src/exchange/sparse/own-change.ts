@@ -87,6 +87,11 @@ export class OwnChange {
     return meanOver(this.#tensors, ({ sample }) => sample.delivered!)
   }
 
+  /** The mean number of steps for which a change has lately waited for an update. */
+  get waitedSteps(): number | undefined {
+    return meanOver(this.#tensors, ({ sample }) => sample.waitedSteps)
+  }
+
   get #tensors(): OuterStep['tensors'] {
     return [...this.#accounts.values()].flatMap(({ outer }) => outer.tensors)
   }
@@ -129,6 +134,7 @@ export class OwnChange {
       const update = this.#update(range, selected, gain, factor)
       this.#watchSilence(await this.#subtract(update, unsent, isSuspect ? gain : factor))
       account.outer.onUnsent(unsent, 1)
+      for (const { sample } of account.outer.tensors) sample.onPublished(steps)
       account.isClipped = isSuspect && allowed > 0 && allowed < 1
       if (allowed > 0) this.#watchClipping(isSuspect ? allowed : 1)
       if (isSuspect && allowed > 0 && allowed < 1 / 2) account.phase = 'flushed'

@@ -18,19 +18,32 @@ export const SILENCE_MS = 30_000
 /** The byte with which a receiver confirms an update. */
 export const TAKEN = 1
 
+/** The most sites that holdings name as slow. */
+export const MOST_SLOW = 32
+
 const count = z.int().min(0)
 const run = z.string().max(128)
 const session = z.string().max(64)
 
 export const requestSchema = z.discriminatedUnion('type', [
-  z.object({ type: z.literal('feed'), run, base: shortHash, session }),
+  // `published` is the number of updates that the author's log has by now.
+  z.object({ type: z.literal('feed'), run, base: shortHash, session, published: count.optional() }),
+  // `session` is that of the asking site's own log, and `stream` names this stream in both sites' records.
+  z.object({ type: z.literal('merged'), run, base: shortHash, counts: countsByLog, session, stream: session }),
   z.object({ type: z.literal('holdings'), run }),
   z.object({ type: z.literal('fill'), run, log: shortHash, from: count }),
+  z.object({ type: z.literal('rounded'), run }),
   z.object({ type: z.literal('repair'), run }),
 ])
 
-/** The answer to `feed`: the number of the first update that the receiver lacks. */
-export const positionSchema = z.object({ from: count })
+/**
+ * The answer to `feed`: the number of the first update that the receiver lacks, and whether it takes merged updates
+ * instead of feeds.
+ */
+export const positionSchema = z.object({ from: count, takesMerged: z.boolean().optional() })
+
+/** Each answer to `merged`: the counts that have risen, and whether a merged update follows. */
+export const mergedSchema = z.object({ counts: countsByLog, hasUpdate: z.boolean().optional() })
 
 /** The answer to `fill`: the log's author and session, and how many updates follow. */
 export const rangeSchema = z.object({ author: z.string().max(128), session, count })
@@ -40,6 +53,8 @@ export const holdingsSchema = logCounts.extend({
   /** How many of each log's last updates the site can send. */
   kept: countsByLog,
   step: count,
+  /** The sites whose links hold this site's updates back. */
+  slow: z.array(z.string().max(128)).max(MOST_SLOW).optional(),
   /** Whether the site has reached the end of the run, and takes no new updates from their authors. */
   isClosed: z.boolean(),
   /** The digest of the site's final model, once it has all updates that the others hold. */
@@ -47,16 +62,24 @@ export const holdingsSchema = logCounts.extend({
 })
 
 /**
- * A stream begins with one of four requests (bulk in brackets):
+ * A stream begins with one of six requests (bulk in brackets):
  *
  *     feed      ->  position, then for each [update] of the author a byte: TAKEN, or not
+ *     merged    ->  again and again: counts and an [update], which a byte confirms
  *     holdings  ->  holdings
  *     fill      ->  range, [updates]
+ *     rounded   ->  the model's version, [its values in 8 bits], which a byte confirms
  *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
  */
 export const SPARSE_PROTOCOL = declareProtocol({
   id: '/murmuration/sparse/4.0.0',
-  schemas: { request: requestSchema, position: positionSchema, range: rangeSchema, holdings: holdingsSchema },
+  schemas: {
+    request: requestSchema,
+    position: positionSchema,
+    range: rangeSchema,
+    merged: mergedSchema,
+    holdings: holdingsSchema,
+  },
   deadlineMs: SILENCE_MS,
   discloses: 'model',
   audit: 'exchanges',
@@ -107,7 +130,11 @@ const PREFIX_BYTES = 5
 const WRITE_BYTES = 64 * 1024
 
 /** Sends an update: the lengths of body and signature, then the signature and the body. */
-export function sendUpdate(channel: Channel, { body, signature }: SignedUpdate, signal: AbortSignal): Promise<void> {
+export function sendUpdate(
+  channel: Channel,
+  { body, signature }: Pick<SignedUpdate, 'body' | 'signature'>,
+  signal: AbortSignal,
+): Promise<void> {
   const frame = new Uint8Array(PREFIX_BYTES + signature.length + body.length)
   new DataView(frame.buffer).setUint32(0, body.length, true)
   frame.set([signature.length, ...signature], PREFIX_BYTES - 1)

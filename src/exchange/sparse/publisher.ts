@@ -91,6 +91,10 @@ export class Publisher {
     return this.#change.delivered
   }
 
+  get waitedSteps(): number | undefined {
+    return this.#change.waitedSteps
+  }
+
   /** Makes the ranges due whose turn has come, and begins those that it can. Call it after every step. */
   onStep(step: number): void {
     const { schedule, sum } = this.#c
@@ -265,7 +269,7 @@ export class Publisher {
 
   /** Returns those of the sites from which no update of this range is pending. */
   #unheard(range: Range, sites: readonly PeerId[]): PeerId[] {
-    return sites.filter(site => !this.#c.sum.pending[range.index]!.some(({ author }) => author === site))
+    return sites.filter(site => !this.#c.sum.pending[range.index]!.some(({ author = site }) => author === site))
   }
 
   /**

@@ -63,7 +63,7 @@ const SPREAD = 3 / 4
 
 interface ScheduleComponents extends SparseComponents {
   sum: Pick<SharedSum, 'claimsOf'>
-  feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck'>
+  feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck' | 'takesMerged'>
 }
 
 /**
@@ -116,7 +116,7 @@ export class Schedule {
   }
 
   /** The current density and period, and what limits them, for the site's status and report. */
-  get state(): Omit<Delivery, 'delivered'> {
+  get state(): Pick<Delivery, 'density' | 'period' | 'limit' | 'limitedBy'> {
     const density = this.density(this.#longest, this.#bytes)
     const limit = this.isSlow && !this.#c.feeds.hasRoom(this.intervalMs) ? 'link' : this.#limit
     return { density, period: this.period, limit, ...(limit === 'link' && { limitedBy: this.#c.feeds.bottleneck }) }
@@ -127,14 +127,14 @@ export class Schedule {
    * link would then ask for ever larger and rarer updates.
    */
   get intervalMs(): number {
-    return this.#stepMs * Math.max(1, this.period / this.#c.ranges.length)
+    return this.stepMs * Math.max(1, this.period / this.#c.ranges.length)
   }
 
   /**
    * The milliseconds over which the sends of one update to the other sites are staggered; 0 unless the link is slow.
    */
   get spreadMs(): number {
-    return this.isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.ranges.length) : 0
+    return this.isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.stepMs * this.period) / this.#c.ranges.length) : 0
   }
 
   /**
@@ -142,13 +142,13 @@ export class Schedule {
    * the same step.
    */
   onStep(step: number): Range[] {
-    const { ranges, clock, sites, sum, progress } = this.#c
+    const { ranges, clock, sites, sum, progress, feeds } = this.#c
     if (this.#stepsAt.push(clock.now()) > RECENT) this.#stepsAt.shift()
     this.#review(step)
     if (this.#isAutomatic) {
       // A site that has made over twice as many steps is left out: its steps are so short that it can take this site's
-      // updates although its own period is long.
-      const peers = sites().filter(site => progress(site) <= 2 * step)
+      // updates although its own period is long. So is one that takes merged updates.
+      const peers = sites().filter(site => progress(site) <= 2 * step && !feeds.takesMerged(site))
       const periods = peers.map(site => sum.claimsOf(site)?.affordable ?? 1)
       this.period = Math.min(USUAL_PERIOD, Math.max(this.affordable, ...periods))
     }
@@ -197,6 +197,12 @@ export class Schedule {
     return this.density(this.#longest, this.#bytes) < this.density(this.#longest, Infinity)
   }
 
+  /** Whether the link holds the density below half of what the processor affords. */
+  get isStarved(): boolean {
+    const isSparse = 2 * this.density(this.#longest, this.#bytes) < this.density(this.#longest, Infinity)
+    return isSparse && !this.#c.feeds.hasRoom(this.intervalMs)
+  }
+
   /** The bytes that the slowest path allows an update; undefined until a path is measured. */
   get #budget(): number | undefined {
     return this.#c.feeds.budget(this.intervalMs, this.#updates)
@@ -213,7 +219,7 @@ export class Schedule {
   }
 
   /** The mean duration of the recent steps, without the longest, which may have been a pause. */
-  get #stepMs(): number {
+  get stepMs(): number {
     const gaps = this.#stepsAt.slice(1).map((at, i) => at - this.#stepsAt[i]!)
     const usual = gaps.sort((a, b) => b - a).slice(gaps.length > 2 ? 1 : 0)
     return usual.length === 0 ? 1000 : Math.max(1, usual.reduce((sum, gap) => sum + gap, 0) / usual.length)
@@ -256,7 +262,7 @@ export class Schedule {
    */
   #load(ms: number, before?: ProcessorTime, after?: ProcessorTime): number {
     const { ranges, sites } = this.#c
-    const messages = (1000 * ranges.length * sites().length) / (this.period * this.#stepMs) / EXTRA.messages
+    const messages = (1000 * ranges.length * sites().length) / (this.period * this.stepMs) / EXTRA.messages
     if (!before || !after) return messages
     const allowed = Math.min(EXTRA.thread * ms, EXTRA.process * (after.process - before.process))
     return Math.max(messages, (after.thread - before.thread) / Math.max(1, allowed))
@@ -276,7 +282,7 @@ export class Schedule {
     const period = Math.min(dense, Math.max(ranges.length, periodFor(BYTES.worthwhile)))
     // On a link with much room, the budget is low only because little was sent, so half the period is tried.
     const most = feeds.hasRoom(this.intervalMs) ? this.period / 2 : Infinity
-    return Math.ceil(Math.max(1, Math.min(most, period), feeds.roundTripMs / this.#stepMs))
+    return Math.ceil(Math.max(1, Math.min(most, period), feeds.roundTripMs / this.stepMs))
   }
 
   /** Whether a site is missing or joining. Extra updates would push those that it needs out of the stores. */

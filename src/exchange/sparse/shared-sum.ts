@@ -54,8 +54,8 @@ export class SharedSum {
   readonly values: Float32Array<SharedArrayBuffer>
   /** The SIMD loops that can reach `memory`, if it is an arena. */
   readonly simd: Simd | undefined
-  /** The updates that are not folded yet, by the index of their range. */
-  readonly pending: (Update & { author: PeerId })[][]
+  /** The updates that are not folded yet, by the index of their range. A merged one has no author. */
+  readonly pending: (Update & { author: PeerId | undefined })[][]
   /**
    * A condition that is notified at each update, and whenever something else happens that a task of `sparse` may wait
    * for.
@@ -145,13 +145,36 @@ export class SharedSum {
     if (signed.number === 0) retireLogs(this.version, LOGS.listed)
     this.store.add(signed)
     this.pending[update.part.index]!.push({ ...update, author })
+    this.#note(author, update)
+    this.changed.notifyAll()
+  }
+
+  /**
+   * Adds a merged update, which stands for the updates of all other sites up to these counts. Its notes count as those
+   * of each site.
+   */
+  addMerged(update: Update, counts: LogCounts['counts']): void {
+    this.hashes.delete(this.version)
+    this.version.isInexact = true
+    for (const [log, count] of Object.entries(counts)) {
+      if (log === this.own.id || count <= this.count(log)) continue
+      delete this.version.counts[log] // the latest log comes last
+      this.version.counts[log] = count
+      this.store.forget(log)
+    }
+    retireLogs(this.version, LOGS.listed)
+    this.pending[update.part.index]!.push({ ...update, author: undefined })
+    for (const site of this.#c.sites()) this.#note(site, { ...update, weight: this.claimsOf(site)?.weight ?? 0 })
+    this.changed.notifyAll()
+  }
+
+  #note(author: PeerId, update: Update): void {
     const notes = this.#notes[update.part.index]!
     const sums = (update.sums.length === 0 && notes.get(author)?.sums) || update.sums.slice()
     const directions = (update.directions.length === 0 && notes.get(author)?.directions) || update.directions
     const { statistics, change, sketches, weight, affordable } = update
     remember(notes, author, { statistics, change, sketches, directions, sums }, MOST_SITES)
     remember(this.#claims, author, { weight, affordable }, MOST_SITES)
-    this.changed.notifyAll()
   }
 
   claimsOf(site: PeerId): Claims | undefined {

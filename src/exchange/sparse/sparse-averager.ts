@@ -1,21 +1,31 @@
 import { discard } from '../../core/debug-log.ts'
-import type { Delivery } from '../../core/delivery.ts'
+import { type Delivery, LONGEST_FLUSH_MS } from '../../core/delivery.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { LOGS, type LogCounts, updatesIn } from '../../core/log-counts.ts'
 import type { LongSource, LongVector, RangeHash } from '../../core/long-vector.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
-import type { Averager, AveragerComponents, AveragingCounters, ExchangeOutcome, SharedModel } from '../averager.ts'
+import type {
+  Averager,
+  AveragerComponents,
+  AveragingCounters,
+  ExchangeOutcome,
+  FlushInit,
+  SharedModel,
+} from '../averager.ts'
 import { ExchangeRefused } from '../failure.ts'
 import { Agreement } from './agreement.ts'
 import { Feeds } from './feeds.ts'
 import { branchesOf, Gaps } from './gaps.ts'
 import { Inbox, type SparseState } from './inbox.ts'
 import { Influence } from './influence.ts'
+import { MergedReceiver } from './merged-receiver.ts'
+import { MergedSender } from './merged-sender.ts'
 import { copyModelAt } from './model-at.ts'
-import { type Holdings, requestSchema, SILENCE_MS, SPARSE_PROTOCOL, whileMoving } from './protocol.ts'
+import { type Holdings, MOST_SLOW, requestSchema, SILENCE_MS, SPARSE_PROTOCOL, whileMoving } from './protocol.ts'
 import { Publisher } from './publisher.ts'
 import { cutRanges, rangeLength } from './ranges.ts'
+import { RoundedModel } from './rounded-model.ts'
 import { Schedule } from './schedule.ts'
 import { SharedSum, type SparseComponents, storedBytes } from './shared-sum.ts'
 import { Traffic } from './traffic.ts'
@@ -34,8 +44,18 @@ const MS = {
   look: 250,
 }
 
-/** The final flush may take this share of the time of training, within these milliseconds. */
-const FLUSH = { share: 0.1, leastMs: 20_000, mostMs: 120_000 }
+/**
+ * The final flush may take this share of the time of training, within these milliseconds. If less than `delivered` of
+ * the site's change has reached the model by then, a run of under `shortSteps` goes on up to `LONGEST_FLUSH_MS`.
+ */
+const FLUSH = { share: 0.1, leastMs: 20_000, mostMs: 120_000, delivered: 0.9, shortSteps: 1000 }
+
+/**
+ * While a site is missing, the store shrinks to the bytes of the model, since a site that lacks more gets the model
+ * sooner. But what the link carries in `ms` always stays, because a replay loses no work, and so do the updates of
+ * that time or of `passes` over the model, which may be under way.
+ */
+const REPLAYED = { ms: 10_000, passes: 4 }
 
 /** Delivery is not reported before this many steps, in which little is delivered on any link. */
 const DELIVERY_STEPS = 30
@@ -63,7 +83,7 @@ type SharingState = 'current' | 'held-for-joiner' | 'outdated' | 'partnered'
 /**
  * Runs `sparse` averaging at one site. All sites hold one *shared model*: the start plus every update that any site has
  * published. This class connects the objects that send updates (`Publisher`, `Feeds`), receive them (`Inbox`), fetch
- * missed ones (`Gaps`) and settle the final model (`Agreement`). Unlike other averagers it can start again after
+ * missed ones (`Gaps`), merge them for a slow link (`MergedSender`, `MergedReceiver`) and settle the final model (`Agreement`). Unlike other averagers it can start again after
  * `stop`, because it holds the shared model.
  */
 export class SparseAverager implements Averager, SharedModel {
@@ -78,6 +98,8 @@ export class SparseAverager implements Averager, SharedModel {
   readonly #inbox: Inbox
   readonly #gaps: Gaps
   readonly #agreement: Agreement
+  readonly #rounded: RoundedModel
+  readonly #merged: { sender: MergedSender; receiver: MergedReceiver }
   /** The open streams, by kind and site. A site has one of each kind, so a new one ends the former. */
   readonly #streams = new Map<string, AbortController>()
   #running: AbortController | undefined
@@ -87,10 +109,14 @@ export class SparseAverager implements Averager, SharedModel {
   #resetting: Promise<void> | undefined
   /** Whether most sites refuse one of this site's updates, which blocks all later ones of its log. */
   #isRefused = false
+  /** Whether the site has just fetched a rounded model. Feeds then bring the later updates while it trains. */
+  #isHurried = false
   #steps = 0
   #firstStepAt: number | undefined
-  /** The schedule's state at the last step, since the final flush says nothing about training. */
-  #lastSchedule: Schedule['state'] | undefined
+  /** The figures at the last step, since the final flush says nothing about training. */
+  #lastState: Omit<Delivery, 'delivered'> | undefined
+  /** The most other sites that were ever present. */
+  #mostSites = 0
   /** When the model was last copied for a joiner. */
   #lentAt = -Infinity
   #forks = { refusals: 0, nextAt: 0 }
@@ -103,7 +129,12 @@ export class SparseAverager implements Averager, SharedModel {
     if (shards.reduce((total, { length }) => total + length, 0) !== sum.values.length)
       throw new MurmurError({ code: 'USAGE', message: 'sparse averaging needs every peer to host the whole model' })
     const [traffic, bound] = [new Traffic(components), new UpdateBound(components.ranges.length)]
-    this.#feeds = new Feeds(components, sum, traffic)
+    const canMerge = async (site: PeerId, signal: AbortSignal): Promise<boolean> => {
+      const holdings = (await this.#gaps.survey([site], signal)).get(site)
+      if (holdings) this.#lookForFork(site, holdings)
+      return holdings !== undefined && !this.#isForkOf(site, holdings)
+    }
+    this.#feeds = new Feeds({ ...components, canMerge }, sum, traffic)
     const influence = new Influence({ ...components, sum }, settings.outerLearningRate)
     const schedule = new Schedule({ ...components, sum, feeds: this.#feeds }, settings.every)
     this.#c = { ...components, sum, traffic, bound, influence, schedule }
@@ -112,6 +143,9 @@ export class SparseAverager implements Averager, SharedModel {
     this.#publisher = new Publisher({ ...this.#c, feeds: this.#feeds })
     this.#inbox = new Inbox(this.#c, () => this.#publisher.advance())
     this.#gaps = new Gaps({ ...this.#c, inbox: this.#inbox })
+    const receiver = new MergedReceiver({ ...this.#c, inbox: this.#inbox, gaps: this.#gaps })
+    this.#merged = { sender: new MergedSender(this.#c), receiver }
+    this.#rounded = new RoundedModel({ ...this.#c, lend: into => this.lend(into) })
     const own = { holdings: () => this.#holdings(), idle: () => this.#publisher.idle() }
     this.#agreement = new Agreement({ ...this.#c, ...own, gaps: this.#gaps })
   }
@@ -122,8 +156,23 @@ export class SparseAverager implements Averager, SharedModel {
 
   get delivery(): Delivery | undefined {
     const { delivered } = this.#publisher
-    if (delivered === undefined || (this.#steps < DELIVERY_STEPS && !this.#lastSchedule)) return undefined
-    return { ...(this.#lastSchedule ?? this.#c.schedule.state), delivered: delivered * this.#feeds.confirmedShare }
+    if (delivered === undefined || (this.#steps < DELIVERY_STEPS && !this.#lastState)) return undefined
+    return { ...(this.#lastState ?? this.#training), delivered: delivered * this.#feeds.confirmedShare }
+  }
+
+  get isInexact(): boolean {
+    return this.#c.sum.version.isInexact ?? false
+  }
+
+  lacksBacklogOf(site: PeerId): boolean {
+    return this.#inbox.lacksBacklogOf(site)
+  }
+
+  get #training(): Omit<Delivery, 'delivered'> {
+    const { schedule, transport } = this.#c
+    const lateSteps = (this.#publisher.waitedSteps ?? 0) + this.#feeds.transitMs / schedule.stepMs
+    const merged = this.#inbox.takesMerged && ({ takesMerged: true, limit: 'link', limitedBy: transport.id } as const)
+    return { ...schedule.state, lateSteps, ...merged }
   }
 
   get #isOutdated(): boolean {
@@ -137,6 +186,7 @@ export class SparseAverager implements Averager, SharedModel {
 
   async start(): Promise<void> {
     await this.#renew()
+    this.#isHurried = false
     this.#running = new AbortController()
     this.#gossip(this.#running.signal).catch(discard('comparing holdings')) // it throws when the averager stops
     if (this.#isServing) return
@@ -170,7 +220,20 @@ export class SparseAverager implements Averager, SharedModel {
       this.#feeds.follow(sites())
       this.#steps++
       this.#publisher.onStep(step)
+      this.#limitReplay()
     }
+  }
+
+  /** Drops the updates that a missing site would take too long to replay. It then finds a fork, and fetches a model. */
+  #limitReplay(): void {
+    const { sum, sites, ranges, joining, schedule } = this.#c
+    const { bytesPerMs = Infinity } = this.#feeds
+    this.#mostSites = Math.max(this.#mostSites, sites().length)
+    // A site that is fetching the model needs all updates since, and so does one whose feed has stalled.
+    if (sites().length === this.#mostSites || joining?.() || this.#feeds.hasBacklog) return
+    const passes = Math.max(REPLAYED.passes, REPLAYED.ms / (schedule.stepMs * schedule.period))
+    const underWay = passes * ranges.length * (1 + sites().length)
+    sum.store.trim(Math.max(sum.values.byteLength, REPLAYED.ms * bytesPerMs), underWay)
   }
 
   /** Publishes all ranges, whichever shard is asked for. */
@@ -180,18 +243,25 @@ export class SparseAverager implements Averager, SharedModel {
     return this.#c.sites().length === 0 ? 'no-partner' : this.#feeds.isDrained ? 'ok' : 'timed-out'
   }
 
-  async flush(signal: AbortSignal, mostMs = Infinity): Promise<void> {
-    const { clock, schedule } = this.#c
+  async flush(signal: AbortSignal, mostMs = Infinity, init: FlushInit = {}): Promise<void> {
+    const { clock } = this.#c
     const began = clock.now()
-    const ms = Math.min(
-      mostMs,
-      FLUSH.mostMs,
-      Math.max(FLUSH.leastMs, FLUSH.share * (began - (this.#firstStepAt ?? began))),
-    )
-    this.#lastSchedule = schedule.state
+    const share = FLUSH.share * (began - (this.#firstStepAt ?? began))
+    const ms = Math.min(mostMs, FLUSH.mostMs, Math.max(FLUSH.leastMs, share))
+    const sendRest = (limitMs: number): Promise<void> => {
+      const isDone = (): boolean => {
+        init.onWait?.({ delivered: this.#publisher.delivered ?? 0, waitedMs: clock.now() - began })
+        return !this.#publisher.flushRest()
+      }
+      return this.#await(isDone, limitMs, signal)
+    }
+    this.#lastState = this.#training
     await this.#publishAll(signal)
     if (!this.#running || this.#resetting || !this.#isShared || this.#feeds.usualBacklog > 0) return
-    await this.#await(() => !this.#publisher.flushRest(), ms, signal)
+    await sendRest(ms)
+    const { step, delivered = 1 } = this.#publisher
+    if (!init.isUrgent && step < FLUSH.shortSteps && delivered < FLUSH.delivered)
+      await sendRest(began + Math.min(mostMs, LONGEST_FLUSH_MS) - clock.now())
     await this.#publishAll(signal)
   }
 
@@ -257,6 +327,7 @@ export class SparseAverager implements Averager, SharedModel {
     const { transport, sites, sum } = this.#c
     this.#publisher.step = step
     await this.#renew()
+    if (this.#isHurried) return []
     const all = await this.#gaps.survey(sites(), signal)
     const own = branchesOf(new Map(all).set(transport.id, this.#holdings())).find(each => each.includes(transport.id))!
     const survey = new Map([...all].filter(([site]) => own.includes(site)))
@@ -265,6 +336,19 @@ export class SparseAverager implements Averager, SharedModel {
     return [...survey.keys()]
       .filter(site => slow.length > 0 && updatesIn(survey.get(site)!) > updatesIn(sum.version))
       .sort((a, b) => Number(slow.includes(a)) - Number(slow.includes(b)))
+  }
+
+  async fetchRounded(
+    into: LongVector,
+    { sites, exactMs }: { sites: readonly PeerId[]; exactMs: number },
+    signal: AbortSignal,
+  ): Promise<{ version: LogCounts; source: PeerId } | undefined> {
+    const { values } = this.#c.sum
+    const { bytesPerMs = Infinity } = this.#feeds
+    if (into.length !== values.length || values.byteLength / bytesPerMs <= exactMs) return undefined
+    const fetched = await this.#rounded.fetch(into, sites, signal)
+    this.#isHurried = fetched !== undefined
+    return fetched
   }
 
   async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): ReturnType<SharedModel['agree']> {
@@ -286,7 +370,8 @@ export class SparseAverager implements Averager, SharedModel {
     const { version, store } = this.#c.sum
     const offered = Object.keys(version.counts).slice(-LOGS.offered)
     const kept = Object.fromEntries(offered.flatMap(log => (store.kept[log] ? [[log, store.kept[log]]] : [])))
-    return { ...version, kept, step: this.#publisher.step, isClosed: this.#isClosed }
+    const slow = this.#c.schedule.isStarved ? this.#feeds.slow.slice(0, MOST_SLOW) : []
+    return { ...version, kept, step: this.#publisher.step, ...(slow.length > 0 && { slow }), isClosed: this.#isClosed }
   }
 
   async #answer(channel: Channel, outer: AbortSignal): Promise<void> {
@@ -304,8 +389,12 @@ export class SparseAverager implements Averager, SharedModel {
     try {
       if (request.type === 'fill') await this.#gaps.answerFill(channel, request, signal)
       else if (request.type === 'repair') await this.#agreement.answerRepair(channel, signal)
-      else if (this.#running)
-        await this.#inbox.answerFeed(channel, request, AbortSignal.any([signal, this.#running.signal]))
+      else if (request.type === 'rounded') await this.#rounded.answer(channel, signal)
+      else if (this.#running) {
+        const running = AbortSignal.any([signal, this.#running.signal])
+        if (request.type === 'feed') await this.#inbox.answerFeed(channel, request, running)
+        else await this.#merged.sender.answer(channel, request, running)
+      }
     } finally {
       if (this.#streams.get(key) === over) this.#streams.delete(key)
     }
@@ -325,9 +414,12 @@ export class SparseAverager implements Averager, SharedModel {
       const holdings = (await this.#gaps.survey([partner], signal)).get(partner)
       if (!holdings) continue
       this.#lookForFork(partner, holdings)
+      if (holdings.slow?.includes(this.#c.transport.id)) this.#merged.receiver.consider(signal)
+      if (this.#isForkOf(partner, holdings)) continue
       // Most of what the partner has in addition is still on its way from the authors.
       const before = { ...sum.version.counts }
       await clock.sleep(MS.gossip, signal, { ref: false })
+      if (this.#inbox.takesMerged) continue
       await this.#gaps.fill(
         partner,
         this.#gaps.offered(holdings).filter(log => sum.count(log) === (before[log] ?? 0)),
@@ -336,12 +428,15 @@ export class SparseAverager implements Averager, SharedModel {
     }
   }
 
+  #isForkOf(site: PeerId, holdings: Holdings): boolean {
+    return branchesOf(new Map([[site, holdings]]).set(this.#c.transport.id, this.#holdings())).length > 1
+  }
+
   #lookForFork(partner: PeerId, holdings: Holdings): void {
-    const { transport, sites, clock } = this.#c
+    const { sites, clock } = this.#c
     if (this.isForked || clock.now() < this.#forks.nextAt) return
     this.#isRefused = 2 * this.#feeds.refusing.length > sites().length
-    this.isForked =
-      this.#isRefused || branchesOf(new Map([[partner, holdings]]).set(transport.id, this.#holdings())).length > 1
+    this.isForked = this.#isRefused || this.#isForkOf(partner, holdings)
     if (this.isForked)
       this.#forks.nextAt = clock.now() + MS.fork * 2 ** (this.#isRefused ? Math.min(8, this.#forks.refusals++) : 0)
   }

@@ -38,6 +38,10 @@ const STRAIGHT = 10
 /** Returns roughly how a change's norm grows with its steps. An update's `scale` is this times its author's factor. */
 export const growthOver = (steps: number): number => Math.sqrt(steps) * Math.min(1, steps / STRAIGHT) ** (1 / 4)
 
+/** Whether an update passes the only check that needs no other site's sizes. */
+export const isPlausible = (update: Update, modelNorm: number): boolean =>
+  normOf(update) <= UNCHECKED * Math.max(1, modelNorm)
+
 interface Account {
   /** The size that the site claimed in its latest update of each range. */
   sizes: Map<number, number>
@@ -92,7 +96,7 @@ export class UpdateBound {
     // all this large.
     account.peak = Math.max(account.peak, update.size)
     if (others.length < 2 && (others[0]?.updates ?? 0) < WARM_UP_PASSES * this.#ranges)
-      return normOf(update) <= UNCHECKED * Math.max(1, init.modelNorm)
+      return isPlausible(update, init.modelNorm)
     const peaks = others.map(({ peak }) => peak)
     // The largest peak counts, but only up to a multiple of the median, so that one site cannot lift the limit at will.
     const usual = Math.min(Math.max(...peaks), ALLOWED.ofTwo * median(peaks))

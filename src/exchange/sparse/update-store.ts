@@ -66,11 +66,25 @@ export class UpdateStore {
     this.#updates.set(`${id} ${update.number}`, update)
     this.kept[id] = (this.kept[id] ?? 0) + 1
     this.#bytes += update.body.length + OVERHEAD_BYTES
-    for (const [key, { log, body }] of this.#updates) {
-      if (this.#bytes <= this.mostBytes) return
-      this.#updates.delete(key)
-      this.#bytes -= body.length + OVERHEAD_BYTES
-      if (--this.kept[log.id]! === 0) delete this.kept[log.id]
+    this.trim(this.mostBytes)
+  }
+
+  /** Drops the oldest updates until at most these bytes, or else only `least` updates, are left. */
+  trim(bytes: number, least = 0): void {
+    for (const update of this.#updates.values()) {
+      if (this.#bytes <= bytes || this.#updates.size <= least) return
+      this.#drop(update)
     }
+  }
+
+  /** Drops a log's updates, once they are no longer its last ones. */
+  forget(log: string): void {
+    if (this.kept[log]) for (const update of this.#updates.values()) if (update.log.id === log) this.#drop(update)
+  }
+
+  #drop({ log, number, body }: SignedUpdate): void {
+    this.#updates.delete(`${log.id} ${number}`)
+    this.#bytes -= body.length + OVERHEAD_BYTES
+    if (--this.kept[log.id]! === 0) delete this.kept[log.id]
   }
 }

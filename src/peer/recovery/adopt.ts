@@ -1,5 +1,5 @@
 import { warn } from '../../core/telemetry.ts'
-import { adoptModel, type ModelState } from '../../run/checkpoint/model-state.ts'
+import { adoptModel, type ModelState, restoreModel } from '../../run/checkpoint/model-state.ts'
 import type { Adopted } from '../member/common-model.ts'
 import type { EndingActions } from '../member/ending.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
@@ -25,7 +25,10 @@ export async function adopt(
   const before = member.progress.step
   const done = version?.done ?? Math.max(history.done, roster.front())
   const step = ownProgress.moveTo({ done, step: Math.max(model.step ?? before, isRollback ? 0 : before) })
-  if (parameters) await adoptModel(trainer, parameters, step)
+  // An inexact model is taken when few steps are left, too few to warm a new optimizer up.
+  if (parameters && model.origin?.logs?.isInexact && !trainer.paged)
+    await restoreModel(trainer, { ...(await trainer.save()), parameters, step })
+  else if (parameters) await adoptModel(trainer, parameters, step)
   else if (trainer.paged) trainer.paged.step = step
   else if (step !== before) await trainer.restore({ ...(await trainer.save()), step })
   await common.onAdopted({ ...model, step })

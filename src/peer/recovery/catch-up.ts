@@ -22,6 +22,9 @@ const LOOK_MS = { first: 250, most: 2000 }
 /** The number of downloads after which an all-reduce site goes on without the others' optimizer state. */
 const ATTEMPTS = 3
 
+/** The share of what is left of the run that a returning site may spend on fetching the exact model. */
+const EXACT_SHARE = 0.1
+
 export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'> {
   /** Whether this site's own parameters are usable. A joiner's are not, nor those that hold NaN. */
   hasModel: boolean
@@ -33,7 +36,7 @@ export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'in
   isSlow?: boolean
 }
 
-type CatchUpComponents = AdoptComponents & Pick<RunProgress, 'pace'>
+type CatchUpComponents = AdoptComponents & Pick<RunProgress, 'pace' | 'plan'>
 
 /**
  * Brings a site that joins, restarts or falls behind to the prevailing model, the one that all sites should train on
@@ -184,7 +187,8 @@ export class CatchUp {
     const own = lost > 0 || isDoubted ? await saveModel(trainer) : undefined
     let parameters: LongSource | undefined
     try {
-      const arrived = await this.#download.fetch(sources, this.#signal)
+      const rounded = hasOwn && !isRollback ? await this.#fetchRounded(sources()) : undefined
+      const arrived = rounded ?? (await this.#download.fetch(sources, this.#signal))
       parameters = arrived.parameters
       const sender = claims.get(arrived.sources.at(-1)!)
       const fetched = { ...arrived, sender, latest: () => this.#latest([...new Set([sender ?? [], holders].flat())]) }
@@ -201,6 +205,14 @@ export class CatchUp {
       release(parameters)
       release(own?.parameters)
     }
+  }
+
+  /** Fetches a rounded model, if the averager can make up for that at the end, and the exact one would take too long. */
+  async #fetchRounded(sites: readonly PeerId[]): Promise<Awaited<ReturnType<Download['fetch']>> | undefined> {
+    const { member, plan, pace } = this.#c
+    if (pace.mode === 'free' || member.life.hasFinished || plan.stepMs === 0) return undefined
+    const exactMs = EXACT_SHARE * (1 - plan.done) * plan.stepsPerRun * plan.stepMs
+    return await this.#download.fetchRounded({ sites, exactMs }, this.#signal)
   }
 
   /** Whether only step counters speak for these sites' model, so that its loss on this site's data has to decide. */

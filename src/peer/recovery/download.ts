@@ -1,6 +1,6 @@
 import { withDeadline } from '../../core/deadline.ts'
 import { isExpert } from '../../core/expert-layout.ts'
-import { copyLong, filling, type LongVector } from '../../core/long-vector.ts'
+import { copyLong, filling, type LongVector, release } from '../../core/long-vector.ts'
 import { scratchOf, sharedFloats } from '../../core/parameters.ts'
 import { splitIndexOf } from '../../core/split-layout.ts'
 import { warn } from '../../core/telemetry.ts'
@@ -84,6 +84,23 @@ export class Download {
     const parameters = scratchOf(trainer, trainer.layout.length)
     if (this.#isUntrained) await filling(parameters, copyLong(parameters, trainer.paged))
     return { ...(await filling(parameters, this.#fetch(parameters, { sources, alone: [] }, signal))), parameters }
+  }
+
+  /** Works like `fetch`, but by `SharedModel.fetchRounded`. @returns undefined if the exact model is needed */
+  async fetchRounded(
+    init: { sites: readonly PeerId[]; exactMs: number },
+    signal: AbortSignal,
+  ): Promise<(FetchedState & { parameters: LongVector }) | undefined> {
+    const { trainer, member } = this.#c
+    const { shared } = member.averaging.averager
+    if (!shared?.fetchRounded) return undefined
+    const parameters = scratchOf(trainer, trainer.layout.length)
+    const fetched = await filling(parameters, shared.fetchRounded(parameters, init, signal))
+    if (!fetched) return void release(parameters)
+    this.taken = member.hosts
+    const { step, tokens } = member.membership.get(fetched.source) ?? member.progress
+    const { version, source } = fetched
+    return { parameters, version, step, tokens, counts: {}, sources: [source], missing: [], failures: [] }
   }
 
   /** Whether this peer is at step 0. It then has the pretrained or initial weights, as the swarm may still have. */

@@ -45,9 +45,10 @@ export const shardResults = z
   .readonly()
 
 export const waitSchema = z.object({
-  reason: z.enum(['away', 'behind', 'quorum', 'secure-group']),
+  reason: z.enum(['away', 'behind', 'quorum', 'secure-group', 'link']),
   sites: z.array(namedSite).max(MOST_AWAITED).readonly(),
   more: count.optional(),
+  delivered: share.optional(),
   waitedMs: duration,
   limitMs: duration.optional(),
 }) satisfies z.ZodType<Wait>
@@ -56,6 +57,8 @@ export const deliverySchema = z.object({
   density: share,
   period: z.number().min(0).max(1e12),
   delivered: share,
+  lateSteps: z.number().min(0).max(1e12).optional(),
+  takesMerged: z.boolean().optional(),
   limit: z.enum(['none', 'processor', 'link']),
   limitedBy: label.optional(),
   isLow: z.boolean(),

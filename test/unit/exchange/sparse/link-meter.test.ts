@@ -1,5 +1,5 @@
 import test from 'ava'
-import { LinkMeter, slowPath } from '../../../../src/exchange/sparse/link-meter.ts'
+import { LinkMeter, slowPaths } from '../../../../src/exchange/sparse/link-meter.ts'
 
 /** The share of a link of 1,000 bytes a millisecond that the meter arrives at. */
 function usedShare({ stepMs = 1000, roundTripMs = 50, first = 1000, isEmpty = (_step: number): boolean => false }) {
@@ -40,11 +40,21 @@ test('on a fast link, updates grow also if a step has several', t => {
 
 test('a slow far end is told from the queue on a site’s own link', t => {
   const named = (...delays: number[]) =>
-    slowPath(
+    slowPaths(
       delays.map(ms => ({ ms })),
       0,
-    )?.ms
+    )[0]?.ms
   // Measured at one of three sites: first with equal links, then beside one of a quarter of the rate.
   t.deepEqual([named(610, 274), named(138, 525), named(832, 202)], [undefined, undefined, undefined])
   t.deepEqual([named(106, 617), named(2069, 70)], [617, 2069])
+})
+
+test('a backlog does not make a path seem slow', t => {
+  const delayAfter = (backlog: number) => {
+    const meter = new LinkMeter(0)
+    for (let number = 0; number < backlog; number++) meter.sent(number, 1000, 0)
+    for (let number = 0; number < backlog; number++) meter.confirmed(number, 100 * (number + 1))
+    return Math.round(meter.ownDelayMs)
+  }
+  t.deepEqual([1, 50].map(delayAfter), [100, 100])
 })
