@@ -105,8 +105,15 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
     claimFor: peer => models.claimFor(peer),
     isFull: () => membership.hasAtLeast(peerLimit(run).most),
   })
-  const history = new ModelVersionTracker(
-    { ...counters, self, plan, roster, averagesGradients: common.sharesSteps },
+  const history: ModelVersionTracker = new ModelVersionTracker(
+    {
+      ...counters,
+      self,
+      plan,
+      roster,
+      averagesGradients: common.sharesSteps,
+      isUnmixed: peer => models.isUnmixed(peer),
+    },
     saved,
   )
   const needsReports = (): boolean => {

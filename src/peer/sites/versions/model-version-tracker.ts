@@ -42,6 +42,8 @@ interface TrackerComponents {
   roster: Roster
   averagesGradients: boolean
   step(): number
+  /** Whether a site that is back has yet to get its work into this model. @default it has */
+  isUnmixed?(peer: PeerId): boolean
 }
 
 /**
@@ -115,6 +117,18 @@ export class ModelVersionTracker {
     return unshared > UNDER_WAY ? unshared : 0
   }
 
+  /** Whether this site was out of most others' reach for a good part of the run. */
+  get wasCutOff(): boolean {
+    const { self, roster } = this.#c
+    const wasOut = (peer: PeerId): boolean => {
+      const { gap } = this.#sites[peer] ?? {}
+      return gap?.reason === 'absent' && gap.to - gap.from > MISSED.share * this.#position
+    }
+    // A site that has not taken the others' model has only seen most of them go missing.
+    const others = roster.participants()
+    return wasOut(self) || 2 * others.filter(({ peer }) => wasOut(peer)).length > others.length
+  }
+
   get #position(): number {
     const { plan, step } = this.#c
     return plan.pace.mode === 'free' ? step() : this.done * (plan.steps ?? 1)
@@ -141,14 +155,16 @@ export class ModelVersionTracker {
     for (const site of plan.pace.sites === 'replaceable' ? [] : roster.participants()) {
       const isWatched = site.hasParticipated && watched.has(site)
       if (!isWatched && (roster.isPresent(site) || site.hasFinished)) continue
-      const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
+      const entry = this.#entry(site.peer)
+      const { gap } = entry
+      // A short return does not make up for a long absence, so the earlier gap goes on.
+      const goesOn = gap && from - gap.to <= (gap.to - gap.from) / 4
+      // An absence ends when the site's work arrives, which on a busy link is long after the site itself.
+      const reason = this.#whyOut(site) ?? (goesOn && this.#c.isUnmixed?.(site.peer) ? gap.reason : undefined)
       // The steps of a site that is no neighbour have arrived through others, and only its last heartbeat counts them.
       if (!isWatched && !entry.gap) this.credit(site.peer, site.status?.step ?? 0)
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
-      const { gap } = entry
-      // A short return does not make up for a long absence, so the earlier gap goes on.
-      const goesOn = gap && from - gap.to <= (gap.to - gap.from) / 4
       entry.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
     }
   }

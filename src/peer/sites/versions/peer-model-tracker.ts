@@ -153,6 +153,12 @@ export class PeerModelTracker {
     return met ? !met.isNear || Boolean(met.branch) : this.#met.has(peer) && this.#c.history.rollbacks > 0
   }
 
+  /** Whether a site has brought work that averaging has yet to bring into this model. */
+  isUnmixed(peer: PeerId): boolean {
+    const { shared } = this.#c.member.averaging.averager
+    return shared ? (shared.lacksBacklogOf?.(peer) ?? false) : Boolean(this.#met.get(peer)?.unmixed)
+  }
+
   /** Gives this site's model a new id, and forgets all comparisons. Call it when the site has adopted another model. */
   beginLineage(): void {
     const { clock, transport, history } = this.#c

@@ -8,7 +8,7 @@ import type { RunProgress } from '../../progress/run-progress.ts'
  * it may suit most of them, or they may have been unable to agree on a better one.
  */
 export function warnIfWorse(
-  { telemetry, roster, pace }: Pick<RunProgress, 'roster' | 'pace'> & { telemetry: Telemetry },
+  { telemetry, roster, pace, history }: Pick<RunProgress, 'roster' | 'pace' | 'history'> & { telemetry: Telemetry },
   { before, after, best, curve }: SiteScores,
   { bestModel, sites }: RunReport,
 ): void {
@@ -18,8 +18,9 @@ export function warnIfWorse(
   const [first, last] = delivered ? [curve[0]?.[1], delivered.loss ?? undefined] : [before?.loss, after?.loss]
   if (delivered?.isStart || first === undefined || last === undefined || !isClearlyHigher(last, first)) return
   const improved = sites.filter(site => site.before && site.after && site.after.loss < site.before.loss)
-  const advice =
-    2 * improved.length > 1 + roster.withData.length
+  const advice = history.wasCutOff
+    ? 'This site was cut off from the others, and too little of the run was left to make up for that'
+    : 2 * improved.length > 1 + roster.withData.length
       ? "It improved at most sites, so check this site's labels and how its data is prepared"
       : "Check the learning rate, and every site's labels, data and weight"
   const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
