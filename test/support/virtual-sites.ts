@@ -24,6 +24,7 @@ export interface VirtualSite {
   isFirewalled?: boolean
   /** Mb/s. @default that of all sites */
   uplink?: number
+  downlink?: number
   sleeps?: [from: number, to: number]
   dies?: number
   restarts?: number
@@ -69,8 +70,8 @@ export async function trainSites(
     stream.fork('links'),
   )
   const bandwidth = (id: string) => {
-    const { uplink } = sites[id] ?? {}
-    return { ...equal.bandwidth(id), ...(uplink && { up: 125 * uplink }) }
+    const { uplink, downlink } = sites[id] ?? {}
+    return { ...equal.bandwidth(id), ...(uplink && { up: 125 * uplink }), ...(downlink && { down: 125 * downlink }) }
   }
   const links = new DisturbedLinks(time, { ...equal, bandwidth })
   const network = simulatedNetwork({ time, random: stream.fork('network'), links })

@@ -3,7 +3,7 @@ import { isExpert } from '../../core/expert-layout.ts'
 import { splitIndexOf } from '../../core/split-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
 import { departureWord, finalStepOf, knownStepOf } from '../../dashboard/page/figures.ts'
-import { shareText } from '../../run/records/delivery-text.ts'
+import { lateText, shareText } from '../../run/records/delivery-text.ts'
 import { formatBytes, formatCount, formatLoss, formatMoment } from '../format.ts'
 import type { Style } from '../paint.ts'
 import { pad, type Span, span } from './line.ts'
@@ -99,7 +99,11 @@ function deliveryColumns(peers: readonly PeerState[]): Column[] {
   if (!peers.some(({ delivery }) => delivery)) return []
   const limit = ({ delivery }: PeerState): string => delivery?.limitText ?? '-'
   return [
-    { title: 'delivered', width: -9, cell: ({ delivery }) => (delivery ? shareText(delivery.delivered) : '-') },
+    {
+      title: 'late by',
+      width: -9,
+      cell: ({ delivery }) => (delivery?.lateSteps === undefined ? '-' : lateText(delivery.lateSteps)),
+    },
     { title: 'density', width: -7, cell: ({ delivery }) => (delivery ? shareText(delivery.density) : '-') },
     { title: 'limited by', width: Math.min(32, Math.max(10, ...peers.map(peer => limit(peer).length))), cell: limit },
   ]

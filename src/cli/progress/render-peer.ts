@@ -2,7 +2,7 @@ import type { DataUnit } from '../../core/data-unit.ts'
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
 import type { StepEvent } from '../../core/telemetry.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
-import { shareText } from '../../run/records/delivery-text.ts'
+import { deliveryText, shareText } from '../../run/records/delivery-text.ts'
 import { lengthFor, millisecondsLeft, type RunLength, shareDone } from '../../run/records/run-length.ts'
 import { stalenessQuantiles } from '../../run/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond, trainingShare } from '../../run/records/summary.ts'
@@ -200,11 +200,11 @@ function trafficLine(state: PeerSummary, columns: number): Span[] | undefined {
 function deliveryLine({ peer }: PeerSummary, { peers }: SwarmState, columns: number): Span[] | undefined {
   const delivery = peers.find(({ id }) => id === peer)?.delivery
   if (!delivery) return undefined
-  const { delivered, density, limitText, isLow } = delivery
+  const { density, limitText, isLow } = delivery
   return fitFields(
     [label('updates')],
     [
-      [span(`${shareText(delivered)} delivered`, isLow ? 'bad' : undefined)],
+      [span(deliveryText(delivery), isLow ? 'bad' : undefined)],
       [span(`density ${shareText(density)}`)],
       limitText ? [span(`limited by ${limitText}`)] : undefined,
     ],

@@ -1,7 +1,7 @@
 import type { DataUnit } from '../../core/data-unit.ts'
 import type { FinalMeanEvent, Recorded } from '../../core/telemetry.ts'
 import { awaitedText, type Wait } from '../../core/wait.ts'
-import { shareText } from '../../run/records/delivery-text.ts'
+import { deliveryText } from '../../run/records/delivery-text.ts'
 import { lengthFor, millisecondsLeft, type RunLength } from '../../run/records/run-length.ts'
 import { stalenessQuantiles } from '../../run/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond } from '../../run/records/summary.ts'
@@ -41,7 +41,7 @@ export function renderPlain(state: PeerSummary, run: RunLength, unit: DataUnit =
     copies && copiesText(copies),
     calls && callsText(calls),
     bytesSent > 0 && `sent ${formatBytes(bytesSent)}`,
-    state.delivery && `${shareText(state.delivery.delivered)} delivered`,
+    state.delivery && deliveryText(state.delivery),
     ...waitedTexts(state),
     waitingText(state),
     left !== undefined && left > 0 && `${formatDuration(left)} left`,
@@ -117,4 +117,6 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
  * round's wait for a slow site, only the second record of each minute is.
  */
 const isWorthALine = ({ reason, limitMs, waitedMs }: Wait): boolean =>
-  reason === 'secure-group' || (reason === 'behind' && limitMs !== undefined && Math.floor(waitedMs / 10_000) % 6 === 1)
+  reason === 'secure-group' ||
+  (reason === 'link' && waitedMs >= 10_000) ||
+  (reason === 'behind' && limitMs !== undefined && Math.floor(waitedMs / 10_000) % 6 === 1)

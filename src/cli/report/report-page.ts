@@ -25,7 +25,7 @@ const COLUMNS = new Map([
   ['exact match', 'Exact match counts whole answers that the model reproduces.'],
   ['chrF', 'chrF, from 0 to 100, is the overlap of generated answers with the reference answers.'],
   ['token accuracy', 'Token accuracy counts single tokens, so it can be high while most answers are wrong.'],
-  ['delivered', "Delivered is the part of a site's change to the model that reached the shared model."],
+  ['late by', "Late by is how long a site's changes took to reach the shared model."],
   ['density', 'Density is the part of all values that one of its updates carried.'],
 ])
 

@@ -42,7 +42,7 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   // The other verdicts are more specific than a peer's warning, which often has the same cause.
   const faults = alerts.filter(({ kind }) => kind !== 'peer-warning')
   const [worst] = faults
-  const [wait] = live.flatMap(each => (each.wait && each.wait.reason !== 'behind' ? each.wait : []))
+  const [wait] = live.flatMap(each => (each.wait && !['behind', 'link'].includes(each.wait.reason) ? each.wait : []))
   // A wait for nobody in particular, as for the quorum, is no fault, and must not hide one.
   if (wait && (wait.sites.length > 0 ? worst?.level !== 'critical' : !worst))
     return verdict(wait.sites.length > 0 ? 'warning' : 'waiting', `Waiting for ${wait.text}`)

@@ -1,9 +1,8 @@
 import type { Clock } from '../../core/clock.ts'
 import { DELIVERY_RENEWAL_MS, type Delivery, type SiteDelivery } from '../../core/delivery.ts'
-import { median } from '../../core/median.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { undeliveredText, weakLinkText } from '../../run/records/delivery-text.ts'
+import { slowLinkText, undeliveredText } from '../../run/records/delivery-text.ts'
 import { deliverySchema } from '../../run/records/report-schema.ts'
 import type { Roster, Site } from '../sites/roster.ts'
 
@@ -12,12 +11,6 @@ import type { Roster, Site } from '../sites/roster.ts'
  * Delivery lags while a site trains, and most of all in its first steps.
  */
 const LOW = { atEnd: 0.5, meanwhile: 0.25, afterSteps: 100 }
-
-/**
- * A weak link matters below this delivered share, and this share of the usual density. Density swings tenfold even on equal links,
- * so the site's delivered share must also lag the usual one by this much.
- */
-const WEAK = { delivered: 0.85, density: 0.25, lag: 0.2 }
 
 interface DeliveriesComponents {
   self: PeerId
@@ -30,7 +23,7 @@ interface DeliveriesComponents {
   ask(peer: PeerId): void
 }
 
-/** Records how much of each site's change reaches the shared model under `sparse`, and warns if it is little. */
+/** Records how each site's changes reach the shared model under `sparse`, and warns of a link that is too slow. */
 export class Deliveries {
   /** This site's delivery. It is rounded and seldom renewed, so that reports stay short and alike. */
   own: SiteDelivery | undefined
@@ -123,40 +116,23 @@ export class Deliveries {
   #warning(): string | undefined {
     const { roster, self } = this.#c
     const nameOf = (peer: PeerId): string => roster.named(peer).name
-    const others = roster.sites.map(({ peer, report }) => ({ peer, name: nameOf(peer), delivery: report?.delivery }))
-    const sites = [{ peer: self, name: nameOf(self), delivery: this.own }, ...others]
-    const known = sites.flatMap(({ peer, delivery }) => (delivery ? { ...delivery, peer } : []))
-    const weak = this.#steps >= LOW.afterSteps ? weakLink(known) : undefined
-    return undeliveredText(sites, nameOf) ?? (weak && weakLinkText(nameOf(weak)))
+    const others = roster.sites.map(({ peer, report }) => ({
+      id: peer,
+      name: nameOf(peer),
+      delivery: report?.delivery,
+    }))
+    const sites = [{ id: self, name: nameOf(self), delivery: this.own }, ...others]
+    return undeliveredText(sites, nameOf) ?? (this.#steps >= LOW.afterSteps ? slowLinkText(sites) : undefined)
   }
 }
 
-/**
- * Returns the site whose link limits most others, or makes its own updates far sparser than theirs. Such a link costs
- * accuracy long before delivery is low.
- */
-function weakLink(all: readonly (Delivery & { peer: PeerId })[]): PeerId | undefined {
-  // With two sites, either end may be the slow one.
-  if (all.length < 3) return undefined
-  const usual = (key: 'density' | 'delivered'): number => median(all.map(site => site[key]))
-  const lags = ({ density, delivered }: Delivery): boolean =>
-    density < WEAK.density * usual('density') && delivered < usual('delivered') - WEAK.lag
-  // A site names its own link whenever its paths are alike, so that is no evidence.
-  const limitsMost = (named: PeerId): boolean => {
-    const others = all.filter(({ peer }) => peer !== named)
-    return 2 * others.filter(({ limitedBy }) => limitedBy === named).length > others.length
-  }
-  return all.find(
-    site => site.limitedBy && site.delivered < WEAK.delivered && (limitsMost(site.limitedBy) || lags(site)),
-  )?.limitedBy
-}
-
-function rounded({ density, period, delivered, ...limit }: Delivery): Delivery {
+function rounded({ density, period, delivered, lateSteps, ...limit }: Delivery): Delivery {
   return {
     density: Number(density.toPrecision(2)),
     period: Number(period.toPrecision(3)),
     // The share is rounded down, so that 100% means all, and a share that is too low never reads as 50%.
     delivered: Math.max(0, Math.floor(100 * delivered + 1e-6) / 100),
+    ...(lateSteps !== undefined && { lateSteps: Number(lateSteps.toPrecision(2)) }),
     ...limit,
   }
 }

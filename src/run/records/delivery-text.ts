@@ -1,6 +1,13 @@
 import type { Delivery, SiteDelivery } from '../../core/delivery.ts'
 import { linkRemedy } from '../../core/link-limit.ts'
+import { median } from '../../core/median.ts'
 import { namesText } from './result-text.ts'
+
+/**
+ * A site's own link is slow below this share of the usual density. Density swings tenfold even on equal links, so its
+ * changes must also be this many times as late as usual.
+ */
+const SLOW = { density: 0.5, lateness: 2.5 }
 
 type NameOf = (peer: string) => string
 
@@ -37,5 +44,30 @@ export function undeliveredText(
     .join(' ')
 }
 
-export const weakLinkText = (name: string): string =>
-  `${name}'s link is much slower than the others, which makes the shared model worse for all. ${linkRemedy('sparse')}, or get a faster link.`
+/** Words how late a site's changes arrive, such as "12 steps". */
+export const lateText = (steps: number): string => `${Math.round(steps)} ${Math.round(steps) === 1 ? 'step' : 'steps'}`
+
+/** Words a delivery for a status line: how late changes arrive, or how few of them do if that is too little. */
+export const deliveryText = ({ delivered, lateSteps, isLow }: SiteDelivery): string =>
+  isLow || lateSteps === undefined ? `${shareText(delivered)} delivered` : `changes ${lateText(lateSteps)} late`
+
+/** Returns one line about a link that is much slower than the other sites'; undefined if there is none. */
+export function slowLinkText(
+  sites: readonly { id: string; name: string; delivery?: SiteDelivery | undefined }[],
+): string | undefined {
+  const all = sites.flatMap(({ id, name, delivery }) => (delivery ? { ...delivery, id, name } : []))
+  // With two sites, either end may be the slow one.
+  if (all.length < 3) return undefined
+  const usual = (key: 'density' | 'lateSteps'): number => median(all.map(site => site[key] ?? 0))
+  const lags = ({ id, limitedBy, density, lateSteps = 0 }: (typeof all)[number]): boolean =>
+    limitedBy === id && density < SLOW.density * usual('density') && lateSteps > SLOW.lateness * usual('lateSteps')
+  // A site names its own link whenever its paths are alike, so that is no evidence.
+  const limitsMost = (named: string): boolean =>
+    2 * all.filter(({ id, limitedBy }) => id !== named && limitedBy === named).length > all.length - 1
+  const slow = all.find(site => site.takesMerged || lags(site) || limitsMost(site.id))
+  if (!slow) return undefined
+  const effect = limitsMost(slow.id)
+    ? ", and limits all sites' updates"
+    : `, so its changes arrive ${lateText(slow.lateSteps ?? 0)} late, against ${Math.round(usual('lateSteps'))} at most sites`
+  return `${slow.name}'s link is much slower than the others${effect}. ${linkRemedy('sparse')}, or get a faster link.`
+}

@@ -62,7 +62,7 @@ function distributionOf(sites: readonly ReportedSite[]): ReportTable {
     ['examples', ({ examples }) => examples, String],
     ['share', ({ share }) => share, finePercent],
     ['epsilon', ({ privacy }) => privacy?.epsilon, String],
-    ['delivered', ({ delivery }) => delivery?.delivered, percent],
+    ['steps late', ({ delivery }) => delivery?.lateSteps, String],
   ]
   const rows = measures.flatMap(([title, of, format]) => {
     const values = sites.map(of).filter(value => typeof value === 'number')

@@ -8,7 +8,7 @@ import {
 } from '../../core/run-report.ts'
 import { areMany } from '../../core/spread.ts'
 import { clearlyLowerLoss, isFinalMoreAccurate, isLuckyStart } from './best-scores.ts'
-import { limitText, shareText, undeliveredText } from './delivery-text.ts'
+import { lateText, limitText, shareText, slowLinkText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { missingText, namesText, REASONS, shardNotes } from './result-text.ts'
 
@@ -87,7 +87,7 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
   const metrics = new Set(sites.flatMap(({ after }) => Object.keys(after?.metrics ?? {})))
   const [exactTitle, exact] = change('exact match', exactText)
   const nameOf = (peer: string): string => sites.find(({ id }) => id === peer)?.name ?? peer.slice(-6)
-  const undelivered = undeliveredText(sites, nameOf)
+  const undelivered = undeliveredText(sites, nameOf) ?? slowLinkText(sites)
   const part = areMany(sites.length) ? finePercent : percent
   const all: Column[] = [
     ['site', ({ name }) => name],
@@ -102,7 +102,7 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     [exactTitle, site => (showsExact(site) ? exact(site) : null)],
     ['without expert', withoutExpertText],
     ...[...metrics].slice(0, MOST_METRICS).map(metricColumn),
-    ['delivered', ({ delivery }) => (delivery ? shareText(delivery.delivered) : null)],
+    ['late by', ({ delivery }) => (delivery?.lateSteps === undefined ? null : lateText(delivery.lateSteps))],
     ['density', ({ delivery }) => (delivery ? shareText(delivery.density) : null)],
     ['limited by', ({ delivery }) => (delivery ? limitText(delivery, nameOf) : null)],
   ]

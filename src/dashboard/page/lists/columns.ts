@@ -43,8 +43,8 @@ export const columns: readonly Column[] = [
     optional: true,
   }),
   numeric('step', 'Step', knownStepOf, whole, { room: 'medium' }),
-  numeric('delivered', 'Delivered', peer => peer.delivery?.delivered ?? null, percent, {
-    title: 'Share of its change that has reached the shared model',
+  numeric('late', 'Steps late', peer => peer.delivery?.lateSteps ?? null, quantity, {
+    title: 'Steps that its changes take to reach the shared model',
     optional: true,
   }),
   numeric('density', 'Density', peer => peer.delivery?.density ?? null, densityWords, {

@@ -16,6 +16,7 @@ const starved: SiteDelivery = {
   density: 0.0004,
   period: 4,
   delivered: 0.12,
+  lateSteps: 31,
   limit: 'link',
   limitedBy: 'a',
   isLow: true,
@@ -58,12 +59,13 @@ test('terminal, page and metrics show the share, the density and the limit', asy
   const view = viewAfter(of('a'), of('b'))
   const state = view.state()
   const row = peerTable(state, 80).at(-1)!
-  t.regex(row.map(({ text }) => text).join(''), /12% +0.04% +lab-a's link/)
+  t.regex(row.map(({ text }) => text).join(''), /31 steps +0.04% +lab-a's link/)
   const summary = summarize(undefined, { ...of('a'), by: 'a', time: 1000 })
   const lines = renderPeer(summary, state, { columns: 80, rows: 24, paint: text => text })
   t.regex(lines.join('\n'), /12% delivered.*density 0.04%.*limited by lab-a's link/)
   t.regex(renderPlain(summary, {}), /12% delivered/)
-  t.regex(peerFacts(state.peers[0]!, { now: 1000, finalStep: 9 }).join(), /delivered,12%.*0.04%.*lab-a's link/)
+  t.regex(renderPlain(summarize(undefined, { ...of('a', { isLow: false }), by: 'a', time: 1000 }), {}), /31 steps late/)
+  t.regex(peerFacts(state.peers[0]!, { now: 1000, finalStep: 9 }).join(), /arrives,31.*0.04%.*lab-a's link/)
   const metrics = await metricsPage().text(view)
   t.deepEqual(
     metrics

@@ -18,7 +18,14 @@ import { reportSchema } from '../../../../src/run/records/report-schema.ts'
 import { runFolder } from '../../../support/run-folder.ts'
 import { SwarmInProcess, tinySpecification } from '../../../support/swarm-in-process.ts'
 
-const starved: Delivery = { density: 0.0004321, period: 4, delivered: 0.129, limit: 'link', limitedBy: 'b' }
+const starved: Delivery = {
+  density: 0.0004321,
+  period: 4,
+  delivered: 0.129,
+  lateSteps: 30,
+  limit: 'link',
+  limitedBy: 'b',
+}
 const told = { ...starved, density: 0.00043, delivered: 0.12, isLow: true }
 
 /** Site a, which makes a step a second beside b and c. */
@@ -69,21 +76,20 @@ test('a starved run warns once after 100 steps, in one line for all sites', t =>
   )
 })
 
-test('one weak link is named although most of each change arrives', t => {
+test('one slow link is named, however much of each change arrives in the end', t => {
   const warnings = (b: object, c: object) => {
-    const a = site(0.95)
-    a.hear('b', { delivered: 0.7, isLow: false, ...b })
-    a.hear('c', { delivered: 0.7, isLow: false, ...c })
+    const a = site(0.99)
+    a.hear('b', { delivered: 0.99, isLow: false, ...b })
+    a.hear('c', { delivered: 0.99, isLow: false, ...c })
     a.train(200)
     return a.warnings().join()
   }
-  t.regex(warnings({}, {}), /^lab-b's link is much slower/)
+  t.regex(warnings({}, {}), /^lab-b's link is much slower than the others, and limits all/)
   const sparser = { limitedBy: 'c', density: 0.00005 }
-  t.regex(warnings({ limitedBy: 'a' }, { ...sparser, delivered: 0.45 }), /^lab-c's link is much slower/)
-  t.is(warnings({ limitedBy: 'a' }, { ...sparser, delivered: 0.59 }), '', 'equal links also have sparse moments')
-  t.is(warnings({ limitedBy: 'a' }, { limitedBy: 'c' }), '')
-  t.is(warnings({ limitedBy: 'b' }, { limitedBy: 'c' }), '', 'only one of the others names b')
-  t.is(warnings({ delivered: 0.95 }, { delivered: 0.95 }), '')
+  t.regex(warnings({}, { ...sparser, lateSteps: 90 }), /^lab-c's link .* 90 steps late, against 30/)
+  t.regex(warnings({}, { limitedBy: 'c', takesMerged: true }), /^lab-c's link is much slower/)
+  t.is(warnings({}, { ...sparser, lateSteps: 60 }), '', 'equal links also have sparse moments')
+  t.is(warnings({}, { limitedBy: 'c' }), '', 'only one of the others names b')
 })
 
 test('the lag after a rollback is no cause for a warning', t => {
@@ -166,7 +172,7 @@ test.serial('all sites warn of one that delivered little, and report it', async 
     const warnings = peer.all('warning').filter(({ reason }) => reason === 'change-undelivered')
     t.regex(warnings.map(({ message }) => message).join('\n'), /^.*12% from a\. .*lab-b's link.*$/)
     const report = reportSchema.parse(peer.all('report')[0])
-    t.regex(reportText(report), /12% +0.043% +lab-b's link\n.*90%.*\nLittle of/)
+    t.regex(reportText(report), /30 steps +0.043% +lab-b's link\n.*30 steps.*\nLittle of/)
     t.regex(reportPage(report, undefined), /&lt;b&gt;/)
     const restarted = { ...report, sites: report.sites.map(({ delivery: _, ...row }) => row) }
     t.deepEqual(mergeReports(report, restarted, 'a').sites[0]!.delivery, told)
