@@ -110,7 +110,7 @@ export default {
       { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|run/|peer/|experiment/)' },
       'experiment stands on peer and knows no user interface.',
     ),
-    arrow('experiment-by-the-cli', { path: '^src/(?!cli/|experiment/)' }, { path: '^src/experiment/' }, ''),
+    arrow('experiment-by-the-cli', { path: '^src/(?!cli/|experiment/|index\\.ts$)' }, { path: '^src/experiment/' }, ''),
     arrow(
       'dashboard-observes',
       { path: '^src/dashboard/' },
@@ -169,7 +169,7 @@ export default {
     arrow(
       'libp2p-transport-by-the-launcher',
       {
-        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(connection/open-transport|connection/member-transport|observe)\\.ts$|cli/|index\\.ts$)',
+        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(connection/open-transport|connection/member-transport|observe)\\.ts$|experiment/real/site-starts\\.ts$|cli/|index\\.ts$)',
       },
       { path: '^src/network/libp2p/' },
       'Generating, exporting, evaluating and simulating must not load libp2p, half of all modules.',
