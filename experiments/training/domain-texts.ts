@@ -2,11 +2,11 @@
 //   node experiments/training/domain-texts.ts <folder with tinyshakespeare.txt, banking77/train.csv and rnnlg/*-train.jsonl>
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { loadExperiment } from '../../src/cli/experiment/shipped.ts'
 import { byteTokenizer } from '../../src/compute/data/byte-tokenizer.ts'
 import { PREFIX, Router } from '../../src/compute/data/routing/router.ts'
 import { createRouter } from '../../src/compute/trainer/open-run.ts'
 import { random } from '../../src/core/random.ts'
+import { loadExperiment } from '../../src/experiment/specification/load-experiment.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 
 /** Characters of each text. RNNLG, the shortest, has little more. */

@@ -4,11 +4,11 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempDisposable, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { loadExperiment } from '../../src/cli/experiment/shipped.ts'
 import type { Batch } from '../../src/compute/engine/engine.ts'
 import type { CellRecord } from '../../src/experiment/cell-record.ts'
 import { writeDrawnDigits } from '../../src/experiment/simulation/drawn-digits.ts'
 import { openPool } from '../../src/experiment/simulation/open-pool.ts'
+import { loadExperiment } from '../../src/experiment/specification/load-experiment.ts'
 
 const TOLERANCE = 0.02
 

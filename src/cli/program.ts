@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { version } from '../core/version.ts'
 import type { Runner } from './command.ts'
 import { addAudit } from './commands/audit.ts'
 import { addBench } from './commands/bench.ts'
@@ -35,7 +36,6 @@ import { addTrain } from './commands/train.ts'
 import { withLocalData } from './data/fetch-data.ts'
 import { formatHelp, setExamples } from './help/format-help.ts'
 import type { Output } from './output.ts'
-import { version } from './version.ts'
 
 export interface ProgramComponents {
   run: Runner

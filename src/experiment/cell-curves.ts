@@ -24,10 +24,12 @@ export class CellCurves implements AsyncDisposable {
     return new CellCurves(await openEventFile(folder, onError), set)
   }
 
-  add({ tokens, time, bytes, rounds, lossMean, metrics, lossOfWorstPeer, consensusDistance }: CellSample): void {
+  add(sample: CellSample): void {
+    const { tokens, time, bytes, rounds, lossMean, metrics, lossOfWorstPeer, consensusDistance, trainingLoss } = sample
     const scores = Object.entries({ ...metrics, loss: lossMean, worst_peer_loss: lossOfWorstPeer })
     this.#file.add(Date.now(), Math.round(tokens), [
       ...scores.map(([name, value]) => [`${this.#set}/${name}`, value] as const),
+      ['train/loss', trainingLoss],
       ['swarm/consensus_distance', consensusDistance],
       ['cost/seconds', time],
       ['cost/bytes', bytes],

@@ -30,7 +30,13 @@ const scoredSchema = z.object({
 })
 
 /** The validation scores of one site's own model. Sites are numbered from 0. */
-const siteScoreSchema = z.object({ site: count, loss: real, metrics: z.record(name, real).optional() })
+const siteScoreSchema = z.object({
+  site: count,
+  loss: real,
+  metrics: z.record(name, real).optional(),
+  /** The mean loss of the site's own batches since the sample before. Absent if it made no step. */
+  trainingLoss: real.optional(),
+})
 
 /** What a site trained on. A script says at most how many examples it has. */
 const holdingSchema = z.object({
@@ -58,6 +64,8 @@ const sampleSchema = z.object({
   accuracyOfWorstPeer: real.optional(),
   /** What the evaluation names beside the loss, of the same models as `lossMean`. */
   metrics: z.record(name, real).optional(),
+  /** The mean of the sites' `trainingLoss`. */
+  trainingLoss: real.optional(),
   /** The sites whose own models were evaluated. */
   sites: z.array(siteScoreSchema).optional(),
   /** The consensus distance: Xi = (1/n) sum ||x_i - xbar||^2 over the live peers. */
@@ -170,8 +178,11 @@ export type Conditions = CellRecord['conditions']
 /** A cost: tokens, virtual seconds or bytes. */
 export type Currency = keyof typeof cost
 
+/** What a cell has measured. */
+export type Sampled = Pick<CellRecord, 'samples' | 'beforeFinalMean'>
+
 /** A cell's samples, of which the last one still shows how the sites differ. */
-export const ownSamples = ({ samples, beforeFinalMean }: CellRecord): CellSample[] =>
+export const ownSamples = ({ samples, beforeFinalMean }: Sampled): CellSample[] =>
   beforeFinalMean ? samples.with(-1, beforeFinalMean) : samples
 
 interface Contradiction {

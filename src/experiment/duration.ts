@@ -1,6 +1,4 @@
 import { sum } from 'd3-array'
-import { systemClock } from '../core/clock.ts'
-import { layoutParameters } from '../core/layout.ts'
 import type { Experiment, Settings } from './specification/experiment.ts'
 
 /** Peers' steps, or rounds of mixing: cells of one experiment take time in proportion to it. */
@@ -26,8 +24,8 @@ function cellsOf(candidates: readonly Settings[], seeds: readonly number[]): num
 
 /** Milliseconds of a peer's round of mixing. */
 const MIXING_MS = 0.002
-/** The numbers of peers and steps in the small cell that is measured. */
-const SMALL = { peers: 4, steps: 32 }
+/** The milliseconds of a million of the multiplications below, on one core of an AMD EPYC. */
+const MILLION_MS = 0.5
 
 /**
  * What a step takes besides a multiplication of every token with every parameter, in such multiplications: they explain the times of
@@ -35,57 +33,19 @@ const SMALL = { peers: 4, steps: 32 }
  */
 const OVERHEAD = { step: 6_000_000, token: 12_000 }
 
-/** Estimates how long experiments on text take on this machine. Measures one model and derives the others from their sizes. */
-export class DurationEstimate {
-  /** Milliseconds of a peer's step for each unit of `stepSize`. */
-  #pace: Promise<number> | undefined
-
-  /**
-   * Seconds for all cells in virtual time, with `parallel` at a time.
-   * @throws MurmurError if the data or the model cannot be opened; the signal's reason
-   */
-  async seconds(
-    { treatments, seeds }: Pick<Experiment, 'treatments' | 'seeds'>,
-    parallel: number,
-    signal?: AbortSignal,
-  ): Promise<number> {
-    let ms = 0
-    for (const { candidates } of treatments) {
-      const settings = candidates[0]!
-      const each = settings.mixing ? MIXING_MS : await this.#step(settings, signal)
-      ms += each * workOf(settings) * cellsOf(candidates, seeds)
-    }
-    return ms / 1000 / parallel
-  }
-
-  async #step(settings: Settings, signal: AbortSignal | undefined): Promise<number> {
-    const size = await stepSize(settings.run)
-    this.#pace ??= measureStep(settings, signal).then(ms => ms / size)
-    return size * (await this.#pace)
-  }
+/** Estimates the processor seconds of all cells in virtual time, from the sizes of their models. */
+export function estimateSeconds({ treatments, seeds }: Pick<Experiment, 'treatments' | 'seeds'>): number {
+  return sum(treatments, ({ candidates }) => {
+    const settings = candidates[0]!
+    const ms = settings.mixing ? MIXING_MS : (MILLION_MS * stepSize(settings.run)) / 1e6
+    return (ms * workOf(settings) * cellsOf(candidates, seeds)) / 1000
+  })
 }
 
 /** What a peer computes in a step, in multiplications of a token with a parameter. */
-async function stepSize({ model, batch, data }: Settings['run']): Promise<number> {
-  if (data.kind === 'images') return OVERHEAD.step
-  const { createModel } = await import('../compute/models/registry.ts')
-  const created = await createModel(model)({ data: BYTES, seed: 0, file: '' })
-  return OVERHEAD.step + created.tokens(batch) * (OVERHEAD.token + layoutParameters(created.parameters).length)
-}
-
-const BYTES = { kind: 'text', vocabulary: 256 } as const
-
-/** Milliseconds of a peer's step with its share of all that the peers exchange, without the time to open the model. */
-async function measureStep({ run, compute, links }: Settings, signal: AbortSignal | undefined): Promise<number> {
-  const times: number[] = []
-  const onProgress = () => times.push(systemClock.now())
-  const { simulate } = await import('./simulation/simulate.ts')
-  const scenario = {
-    peers: SMALL.peers,
-    run: { ...run, steps: SMALL.steps, tokens: undefined, time: undefined },
-    compute,
-    links,
-  }
-  await simulate({ ...scenario, seed: 0, samples: 1, timeLimit: 1e6 }, { onProgress, ...(signal && { signal }) })
-  return (times.at(-1)! - times[0]!) / (times.length - 1)
+function stepSize({ model, batch }: Settings['run']): number {
+  if (!('layers' in model)) return OVERHEAD.step
+  const { layers, width, context } = model
+  // A block has about twelve square matrices, and the embedding a row for each byte.
+  return OVERHEAD.step + batch * context * (OVERHEAD.token + 12 * layers * width ** 2 + 256 * width)
 }

@@ -59,6 +59,12 @@ export interface Cell {
   directory: string
 }
 
+/**
+ * Raise this when the same settings come to mean another cell. It enters every digest, because a copy without a commit
+ * cannot tell by its version alone that a record was computed by other rules.
+ */
+const MEANING = 2
+
 /** The folder of an experiment's records, below its directory. */
 export function recordsFolder(directory: string): string {
   return join(directory, 'cells')
@@ -82,8 +88,14 @@ export class RecordedCells {
   constructor(experiment: Experiment, init: RecordedCellsInit) {
     this.#experiment = experiment
     this.#init = init
-    const { samples, timeLimit, stopAtTarget } = experiment
-    this.#measurement = { samples, ...targetOf(experiment), timeLimit, ...(stopAtTarget && { stopAtTarget }) }
+    const { samples, timeLimit, stopAtTarget, fidelity } = experiment
+    this.#measurement = {
+      samples,
+      ...targetOf(experiment),
+      timeLimit,
+      ...(stopAtTarget && { stopAtTarget }),
+      ...(fidelity && { ownSteps: true }),
+    }
     this.#work = totalWork(experiment)
   }
 
@@ -96,6 +108,7 @@ export class RecordedCells {
       ...given,
       rule: undefined, // its hash counts, not its place
       cell: this.#measurement,
+      meaning: MEANING,
       files: await this.#files.digest(given),
     })
     const file = `${name.replaceAll(/[^\p{L}\p{N}.]+/gu, '-')}-${digest}`

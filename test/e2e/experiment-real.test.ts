@@ -2,11 +2,14 @@ import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
 import { stringify } from 'yaml'
-import { realCells } from '../../src/cli/experiment/real-cells.ts'
 import { systemClock } from '../../src/core/clock.ts'
 import { lockHolder } from '../../src/core/file-lock.ts'
+import { median } from '../../src/core/median.ts'
+import type { Recorded } from '../../src/core/telemetry.ts'
 import type { CellRecord } from '../../src/experiment/cell-record.ts'
 import type { Fidelity } from '../../src/experiment/fidelity/fidelity.ts'
+import { realCells } from '../../src/experiment/real/real-cells.ts'
+import { eventsOf } from '../../src/experiment/real/swarm-history.ts'
 import { parseExperiment } from '../../src/experiment/specification/experiment.ts'
 import { listCheckpoints } from '../../src/run/checkpoint/checkpoint.ts'
 import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
@@ -108,6 +111,32 @@ test.serial('a killed peer ends its cell with the reason, and the other peers le
   t.is(await lockHolder(lockOf('peer-1')), undefined)
 })
 
+test.serial('real peers follow `compute` and `churn`, and share the steps as simulated ones do', async t => {
+  const { folder } = await runFolder(t)
+  const text = experiment(join(folder, 'text.txt'), {
+    compute: { base: 200, speeds: { 1: 0.25 }, spread: 0, stragglers: { probability: 0 } },
+    churn: { up: 1, down: 0.1, share: 0, firstDeath: 3 },
+  })
+  const [settings] = parseExperiment(text, 'tiny.yaml').treatments[0]!.candidates
+  const directory = join(folder, 'cell')
+  const { outcome } = await realCells(systemClock).run(
+    settings!,
+    { seed: 1, samples: 4, timeLimit: 1000 },
+    { signal: new AbortController().signal, directory, onProgress() {} },
+  )
+  t.is(outcome.status, 'finished', outcome.reason)
+  const [fast, slow] = await Promise.all(
+    ['peer-1', 'peer-2'].map(name => Array.fromAsync(eventsOf(runPaths(join(directory, name)).events))),
+  )
+  const stepTimes = (events: Recorded[]) => events.flatMap(event => (event.type === 'step' ? event.stepMs : []))
+  // A busy machine only lengthens a step.
+  t.true(median(stepTimes(slow!)) > 700, `${stepTimes(slow!)}`)
+  t.true(stepTimes(fast!).length > STEPS)
+  t.is(slow!.filter(event => event.type === 'state' && event.state === 'starting').length, 2)
+  const last = outcome.samples.at(-1)!
+  t.true(last.tokens >= 0.9 * TOKENS && last.trainingLoss! < outcome.samples[0]!.lossMean, JSON.stringify(last))
+})
+
 /** Ids of the processes that have the text in their command. */
 async function processesOf(text: string): Promise<string[]> {
   const found: string[] = []
@@ -140,9 +169,9 @@ onLinux('all processes end when the experiment is killed', async t => {
 
 test('refuses settings that need the simulator', async t => {
   const { folder } = await runFolder(t)
-  const file = join(folder, 'churned.yaml')
-  await writeFile(file, experiment(join(folder, 'text.txt'), { churn: { up: 10, down: 1 } }))
+  const file = join(folder, 'attacked.yaml')
+  await writeFile(file, experiment(join(folder, 'text.txt'), { attack: { kind: 'noise', attackers: 1 } }))
   const { code, err } = await spawnMurmur(t, ['experiment', file, '--real', '--directory', join(folder, 'out')]).ended
   t.is(code, 2)
-  t.regex(err, /^murmur: gossip: real processes do not support `churn`; remove it, or --real$/m)
+  t.regex(err, /^murmur: gossip: real processes do not support `attack`; remove it, or --real$/m)
 })

@@ -1,7 +1,7 @@
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { spawnMurmur } from '../../src/cli/swarm/child.ts'
+import { spawnMurmur } from '../../src/experiment/processes/child.ts'
 import { readRunSpecification, runPaths } from '../../src/run/checkpoint/run-directory.ts'
 import { folderWith, inputs } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'

@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { random } from '../../src/core/random.ts'
 import { runCell } from '../../src/experiment/cells/run-cell.ts'
+import { computeExperiment } from '../../src/experiment/compute-experiment.ts'
 import { renderSummary } from '../../src/experiment/report/write-report.ts'
-import { runExperiment } from '../../src/experiment/run-experiment.ts'
 import { idx } from '../../src/experiment/simulation/drawn-digits.ts'
 import { type Experiment, parseExperiment } from '../../src/experiment/specification/experiment.ts'
 import { folderWith } from './data-files.ts'
@@ -15,7 +15,7 @@ export const experimentOf = (keys: object): Experiment =>
 export async function runSmall(keys: object) {
   const experiment = experimentOf(keys)
   const directory = folderWith({})
-  const { records } = await runExperiment(experiment, {
+  const { records } = await computeExperiment(experiment, {
     directory,
     parallel: 1,
     versions: { murmur: 'test' },

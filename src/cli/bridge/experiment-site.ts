@@ -4,24 +4,10 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
+import { placeSchema } from '../../experiment/real/site-place.ts'
 import type { DashboardOption } from '../dashboard-option.ts'
 import type { PeerOptions } from '../peer-options.ts'
 import type { Hello } from './protocol.ts'
-
-const placeSchema = z.object({
-  name: z.string(),
-  directory: z.string(),
-  listen: z.array(z.string()),
-  announce: z.array(z.string()),
-  waitFor: z.int().min(1),
-  /** A folder in which a file, named by the local port of each connection, says which site opened it. */
-  callers: z.string(),
-  /** The file of the arm's own averaging rule. */
-  rule: z.string().optional(),
-})
-
-/** Where a site of an experiment runs. `murmur experiment` passes it as JSON in MURMUR_EXPERIMENT. */
-export type SitePlace = z.output<typeof placeSchema>
 
 interface Asked {
   hello: Hello

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import { type Child, type ChildEnd, spawnMurmur } from '../swarm/child.ts'
+import { type Child, type ChildEnd, spawnMurmur } from '../../experiment/processes/child.ts'
 import type { Callers } from './callers.ts'
 import type { InnerFault, Notice } from './peer-faults.ts'
 

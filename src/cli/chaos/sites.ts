@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { Random } from '../../core/random.ts'
+import { freePort } from '../../experiment/processes/free-port.ts'
 import type { Callers } from './callers.ts'
-import { freePort } from './free-port.ts'
 import type { ShapedLinks } from './shaped-links.ts'
 
 /** An address where a process or a proxy listens. */

@@ -2,11 +2,11 @@ import { availableParallelism, cpus, release, totalmem } from 'node:os'
 import type { Command } from 'commander'
 import { isWheel } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { version } from '../../core/version.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import type { Finding } from '../doctor/finding.ts'
 import { formatBytes } from '../format.ts'
 import type { Paint, Style } from '../paint.ts'
-import { version } from '../version.ts'
 
 export function addDoctor(program: Command, run: Runner): void {
   addCommand(program, {

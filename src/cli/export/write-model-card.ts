@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { stringify } from 'yaml'
 import type { PrivacyGuarantee, ReportedSite, RunReport, Score } from '../../core/run-report.ts'
 import { storageError } from '../../core/storage.ts'
+import { version } from '../../core/version.ts'
 import { shareableReport } from '../../peer/disclosure/disclosure.ts'
 import { hashOfModel } from '../../peer/training/report/scorecard.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
@@ -18,7 +19,6 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 import { runFacts } from '../report/run-facts.ts'
 import { readProtection } from '../report/site-protection.ts'
 import { guaranteeText, maskingText } from '../report/statement.ts'
-import { version } from '../version.ts'
 
 const plain = (text: string): string => text.replace(/\p{C}/gu, ' ').replace(/[\\`*_[\]<|&~$#]/g, '\\$&')
 

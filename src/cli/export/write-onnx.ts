@@ -1,12 +1,12 @@
 import { writeFile } from 'node:fs/promises'
 import { exportOnnx } from '../../compute/engine/export-onnx.ts'
 import { failedTo } from '../../core/storage.ts'
+import { version } from '../../core/version.ts'
 import { expertMetadata, type MayHoldExpert } from '../../pretrained/expert-mark.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { inferenceOf, type ModelPlaces } from '../../run/checkpoint/checkpoint-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { describeTokenizer } from '../format.ts'
-import { version } from '../version.ts'
 
 export interface OnnxOptions extends ModelPlaces {
   batch?: number

@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { CellRecord, CellSample, CellSummary } from '../cell-record.ts'
-import { LOSS, reaches, scoreIn, type Target } from '../score.ts'
+import type { CellRecord, CellSummary, Sampled } from '../cell-record.ts'
+import { LOSS, reaches, samplesFor, scoreIn, type Target } from '../score.ts'
 
 /** The result of a cell, without its name and without anything that depends on the machine. */
 export interface CellOutcome
@@ -36,11 +36,11 @@ export function failedOutcome(error: unknown): CellOutcome {
 
 /** Whether and when a cell reached its target, from its samples: part of its summary, and its status. */
 export function judgeTarget(
-  samples: readonly CellSample[],
+  cell: Sampled,
   { target, targetScore: score = LOSS }: Target,
 ): { status: Extract<CellRecord['status'], 'finished' | 'censored'>; summary: Pick<CellSummary, 'target'> } {
   if (target === undefined) return { status: 'finished', summary: {} }
-  const first = samples.find(sample => reaches(scoreIn(sample, score), target, score))
+  const first = samplesFor(cell, score).find(sample => reaches(scoreIn(sample, score), target, score))
   const goal = score.name === LOSS.name ? { loss: target } : { metric: { name: score.name, value: target } }
   const rounds = first?.rounds === undefined ? {} : { rounds: first.rounds }
   const reached = first && { tokens: first.tokens, time: first.time, bytes: first.bytes, ...rounds }

@@ -2,14 +2,14 @@ import { join } from 'node:path'
 import type { CellRecord } from '../cell-record.ts'
 import type { CellRunner } from '../cells/cell-runner.ts'
 import { CellThread } from '../cells/cell-thread.ts'
+import { type ComputeExperimentInit, computeExperiment, type FinishedCell } from '../compute-experiment.ts'
 import { writeReport } from '../report/write-report.ts'
-import { type FinishedCell, type RunExperimentInit, runExperiment } from '../run-experiment.ts'
 import { targetOf } from '../score.ts'
 import type { Experiment } from '../specification/experiment.ts'
 import { readRecording } from '../trace/recording.ts'
 import { answerFidelity, compareRecords, describeFidelity, type Fidelity } from './fidelity.ts'
 
-export interface RunFidelityInit extends Omit<RunExperimentInit, 'parallel' | 'openRunner' | 'timeLabel'> {
+export interface RunFidelityInit extends Omit<ComputeExperimentInit, 'parallel' | 'openRunner' | 'timeLabel'> {
   /** Runs cells with real processes. */
   openRunner(): CellRunner
   /** Largest relative difference between real and simulated that counts as equal. Must be > 0. */
@@ -32,10 +32,10 @@ export interface FidelityOutcome {
 /**
  * Runs an experiment's cells with real processes, then replays each in virtual time with the speeds and links estimated from its
  * events, and compares the two.
- * @throws MurmurError as `runExperiment` and `readRecording`
+ * @throws MurmurError as `computeExperiment` and `readRecording`
  */
 export async function runFidelity(experiment: Experiment, init: RunFidelityInit): Promise<FidelityOutcome> {
-  const { cells } = await runExperiment(experiment, {
+  const { cells } = await computeExperiment(experiment, {
     ...init,
     directory: join(init.directory, 'real'),
     parallel: 1,

@@ -3,12 +3,14 @@ import type { CellSample, SiteScore } from '../cell-record.ts'
 import { type CellOutcome, judgeTarget, withModels } from '../cells/outcome.ts'
 import type { Target } from '../score.ts'
 import { type Point, valueAt } from '../statistics/series.ts'
-import { eventsOf, readSwarmHistory } from './swarm-history.ts'
+import type { IsDown } from './real-churn.ts'
+import { eventsOf, readSwarmHistory, withTrainingLosses } from './swarm-history.ts'
 
 export interface ProgramOutcomeInit extends Target {
   /** The event log of each site. */
   logs: readonly string[]
   samples: number
+  isDown: IsDown
   /** The bandwidth of the slowest link, in bytes a millisecond. */
   bandwidth?: number
   /** Why the cell ended early, in one line. */
@@ -17,7 +19,7 @@ export interface ProgramOutcomeInit extends Target {
 }
 
 interface SiteHistory {
-  /** `tokens` is the site's total so far. Times in milliseconds since the first site began to train. */
+  /** `tokens` is the site's total so far, with those that a restart has lost. Times in milliseconds since the first site began to train. */
   steps: { ms: number; tokens: number }[]
   /** The site's losses, against the same times as `steps`. */
   losses: Point[]
@@ -47,13 +49,15 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
       'No site reported a validation loss: pass `evaluate`, a function that returns it, to murmur_mesh.start'
     throw new MurmurError({ code: 'USAGE', message })
   }
-  const { steps } = history
+  const steps = history.steps.map(({ ms }) => ms)
+  const isUp = (site: SiteHistory, ms: number): boolean => !init.isDown(sites.indexOf(site), history.began + ms)
   const end = Math.max(steps.at(-1) ?? 0, ...evaluating.map(({ losses }) => losses.at(-1)!.x))
   const times = Array.from(
     { length: init.samples },
     (_, i) => steps[Math.floor((i * steps.length) / init.samples) - 1] ?? 0,
   )
-  const samples = (evaluating.length > 0 ? [...new Set([...times, end])] : []).map((ms): CellSample => {
+  const scored = (evaluating.length > 0 ? [...new Set([...times, end])] : []).map((ms): CellSample => {
+    const up = evaluating.filter(site => isUp(site, ms))
     const made = steps.findLastIndex(at => at <= ms) + 1
     const tokens = sum(sites.map(site => site.steps.findLast(step => step.ms <= ms)?.tokens ?? 0))
     return {
@@ -61,21 +65,27 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
       tokens: tokens || made, // a script need not count tokens
       time: ms / 1000,
       bytes: history.bytesUntil(ms),
-      ...overSites(evaluating.map(site => ({ site: sites.indexOf(site), ...scoresAt(site, ms) }))),
+      ...overSites(
+        (up.length > 0 ? up : evaluating).map(site => ({ site: sites.indexOf(site), ...scoresAt(site, ms) })),
+      ),
       consensusDistance: Number.NaN,
       relativeConsensusDistance: Number.NaN,
     }
   })
+  const samples = withTrainingLosses(scored, history)
   const last = samples.at(-1)
   const own = last?.sites?.map(score => ({ ...score, ...sites[score.site]!.beforeFinalMean }))
-  const judged = judgeTarget(samples, init)
+  const beforeFinalMean =
+    last && own && sites.some(site => site.beforeFinalMean) ? { ...last, ...overSites(own) } : undefined
+  const judged = judgeTarget({ samples, beforeFinalMean }, init)
+  // A site that left without a result has kept a model of its own. One that churn has left down has none.
+  const models = sites.flatMap((site, i) => (isUp(site, Infinity) ? (site.model ?? i) : []))
   const bytes = history.bytesUntil(Infinity)
   return {
     ...(failure ? { status: 'failed', reason: failure } : { status: judged.status }),
     samples,
-    ...(last && own && sites.some(site => site.beforeFinalMean) && { beforeFinalMean: { ...last, ...overSites(own) } }),
-    // A site that left without a result has kept a model of its own.
-    ...(!failure && withModels(new Set(sites.map(({ model }, i) => model ?? i)).size)),
+    ...(beforeFinalMean && { beforeFinalMean }),
+    ...(!failure && withModels(new Set(models).size)),
     summary: {
       ...history.ledger.summary(history.upMs, bytes, init.bandwidth),
       ...(sites.every(site => !site.steps.at(-1)?.tokens) && { countsSteps: true }),
@@ -87,9 +97,13 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
 
 async function readSite(log: string, began: number, signal: AbortSignal): Promise<SiteHistory> {
   const site: SiteHistory = { steps: [], losses: [], metrics: new Map(), hasDiverged: false, evaluations: [] }
+  let counted = 0
   for await (const event of eventsOf(log, signal)) {
     const ms = Math.max(0, event.time - began)
-    if (event.type === 'step') site.steps.push({ ms, tokens: event.tokens })
+    if (event.type === 'step') {
+      site.steps.push({ ms, tokens: (site.steps.at(-1)?.tokens ?? 0) + Math.max(0, event.tokens - counted) })
+      counted = event.tokens
+    }
     if (event.type === 'evaluation') {
       site.evaluations.push({ loss: event.loss, ...(event.metrics && { metrics: event.metrics }) })
       site.losses.push({ x: ms, y: event.loss })

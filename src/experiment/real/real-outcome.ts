@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { least, sum } from 'd3-array'
 import { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { systemClock } from '../../core/clock.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
@@ -14,11 +15,14 @@ import { openScorer, type Scorer, type ScorerInit } from '../cells/scorer.ts'
 import { describeHoldings } from '../cells/site-data.ts'
 import type { Target } from '../score.ts'
 import { atAllSites, type PeerSample, sampleSwarm } from '../simulation/sample-swarm.ts'
-import { readSwarmHistory, type SwarmHistory } from './swarm-history.ts'
+import type { IsDown } from './real-churn.ts'
+import { readSwarmHistory, type SwarmHistory, withTrainingLosses } from './swarm-history.ts'
 
 export interface RealOutcomeInit extends Target, ScorerInit {
-  /** The peers' specification. Its `checkpoint.every` is the number of steps between two samples. */
   specification: RunSpecification
+  /** The most samples to take, after the one of the initial parameters. */
+  samples: number
+  isDown: IsDown
   /** Run directories of the peers. */
   directories: readonly string[]
   /** Why the run ended before its steps were done, in one line. */
@@ -28,8 +32,8 @@ export interface RealOutcomeInit extends Target, ScorerInit {
 
 /**
  * The outcome of a real run, from the checkpoints and event logs of its peers. The first sample is of the initial parameters.
- * Every other sample takes each peer's checkpoint nearest to the same step. Its time is when the swarm had made as many steps as
- * these checkpoints hold. There is no sample where a peer has no checkpoint near.
+ * Every other sample takes the checkpoints nearest to one moment, of the peers that were up then. Its time is when the swarm had
+ * made as many steps as their peers had behind them.
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`; errors of opening data and model; the signal's reason
  */
 export async function realOutcome(init: RealOutcomeInit): Promise<CellOutcome> {
@@ -47,7 +51,8 @@ export async function realOutcome(init: RealOutcomeInit): Promise<CellOutcome> {
     )
     const moments = await alignedCheckpoints(
       paths.map(({ checkpoints }) => checkpoints),
-      specification,
+      history,
+      init,
     )
     const samples: CellSample[] =
       history.steps.length > 0 ? [atAllSites(await initialSample(pool, scorer), paths.length)] : []
@@ -59,11 +64,11 @@ export async function realOutcome(init: RealOutcomeInit): Promise<CellOutcome> {
       if (sample.tokens > (samples.at(-1)?.tokens ?? 0)) samples.push(sample)
     }
     const { ledger, upMs } = history
-    const counted = samples.map(sample => ({
+    const counted = withTrainingLosses(samples, history).map(sample => ({
       ...sample,
       ...roundsAfter(specification, sample.tokens / pool.tokensPerStep / paths.length),
     }))
-    const judged = judgeTarget(counted, init)
+    const judged = judgeTarget({ samples: counted }, init)
     const nothing = failure === undefined && samples.length < 2 ? 'no peer kept a checkpoint' : failure
     return {
       ...(nothing === undefined ? { status: judged.status } : { status: 'failed', reason: nothing }),
@@ -81,24 +86,36 @@ export async function realOutcome(init: RealOutcomeInit): Promise<CellOutcome> {
   }
 }
 
-/** One checkpoint of every peer, nearest to the same step. */
-type Moment = readonly { path: string; step: number }[]
+/** The checkpoints of the peers that were up at one moment, and the steps that all peers had made. */
+interface Moment {
+  checkpoints: readonly { site: number; path: string }[]
+  steps: number
+}
 
+/** Finds moments that are spread evenly over the swarm's steps. Peers of unequal speeds reach a step at different times. */
 async function alignedCheckpoints(
   folders: readonly string[],
-  { steps = 0, checkpoint }: RunSpecification,
+  { steps, began }: SwarmHistory,
+  { samples, isDown }: Pick<RealOutcomeInit, 'samples' | 'isDown'>,
 ): Promise<Moment[]> {
-  const kept = await Promise.all(
-    folders.map(async folder =>
-      (await listCheckpoints(folder)).map(({ name, step }) => ({ path: join(folder, name), step })),
-    ),
+  const sites = await Promise.all(
+    folders.map(async (folder, site) => {
+      const own = steps.filter(step => step.site === site)
+      const checkpoints = (await listCheckpoints(folder)).map(({ name, step }) => {
+        const made = own.findLastIndex(each => each.step <= step) + 1
+        return { site, path: join(folder, name), made, ms: own[made - 1]?.ms ?? 0 }
+      })
+      return { own, checkpoints }
+    }),
   )
-  const count = Math.ceil(steps / checkpoint.every)
-  const wanted = Array.from({ length: count }, (_, i) => Math.min(steps, (i + 1) * checkpoint.every))
-  return wanted.flatMap(step => {
-    const moment = kept.map(own => own.toSorted((a, b) => Math.abs(a.step - step) - Math.abs(b.step - step))[0])
-    const near = moment.filter(found => found && Math.abs(found.step - step) <= checkpoint.every / 2)
-    return near.length === folders.length ? [near as Moment] : []
+  return Array.from({ length: Math.min(samples, steps.length) }).flatMap((_, i, { length }) => {
+    const { ms } = steps[Math.ceil(((i + 1) * steps.length) / length) - 1]!
+    const nearest = sites.map(({ checkpoints }, site) =>
+      isDown(site, began + ms) ? undefined : least(checkpoints, each => Math.abs(each.ms - ms)),
+    )
+    const checkpoints = nearest.filter(found => found !== undefined)
+    const made = sum(sites, ({ own }, site) => nearest[site]?.made ?? own.filter(step => step.ms <= ms).length)
+    return checkpoints.length > 0 ? { checkpoints, steps: made } : []
   })
 }
 
@@ -108,16 +125,15 @@ async function initialSample(pool: TrainerPool, scorer: Scorer): Promise<CellSam
 }
 
 async function sampleOf(
-  moment: Moment,
+  { checkpoints, steps }: Moment,
   { pool, scorer }: { pool: TrainerPool; scorer: Scorer },
   history: SwarmHistory,
   weights: readonly (number | undefined)[] = [],
 ): Promise<CellSample> {
   const peers: PeerSample[] = []
-  for (const { path } of moment)
-    peers.push({ parameters: (await readCheckpoint(path)).state.parameters, weight: weights[peers.length] })
-  const steps = moment.reduce((sum, { step }) => sum + step, 0)
-  const ms = history.steps[Math.min(steps, history.steps.length) - 1] ?? 0
+  for (const { site, path } of checkpoints)
+    peers.push({ site, parameters: (await readCheckpoint(path)).state.parameters, weight: weights[site] })
+  const ms = history.steps[steps - 1]?.ms ?? 0
   return {
     tokens: steps * pool.tokensPerStep,
     time: ms / 1000,

@@ -20,6 +20,10 @@ export interface GroupResult {
   /** The conditions that distinguish this group; empty if there is only one. */
   readonly label: string
   readonly conditions: Conditions
+  /** The conditions of `label`. */
+  readonly varying: Conditions
+  /** The experiment's specification with the units of this group, whose cells may count images where others count tokens. */
+  readonly specification: ReportSpecification
   readonly arms: readonly ArmResult[]
   readonly comparisons: readonly Comparison[]
   /** The results by metric. Every group has the same metrics. */
@@ -39,33 +43,38 @@ export function analyse(planned: ReportSpecification, records: readonly CellReco
   // A run with fewer seeds also reports those that finished earlier.
   const recorded = records.map(({ seed }) => seed).sort((a, b) => a - b)
   const hasShares = records.every(({ samples }) => samples.every(({ metrics }) => !((metrics?.accuracy ?? 0) > 1)))
-  const specification = { ...planned, hasShares, seeds: [...new Set([...planned.seeds, ...recorded])] }
+  const seeds = [...new Set([...planned.seeds, ...recorded])]
+  const specification = { ...planned, hasShares, seeds, ...unitsOf(records) }
   const { margin } = specification
   if (margin !== undefined && !(margin > 0)) throw new RangeError(`Expected \`margin\` to be > 0, got ${margin}`)
   const names = [...new Set([...specification.arms, ...records.map(record => record.arm).toSorted()])]
   const { common, varying, groups } = groupByConditions(records, specification.conditions)
   const scores = metricsIn(records, specification)
-  const results = groups.map(({ label, conditions, records: own }): GroupResult => {
+  const results = groups.map(({ records: own, ...group }): GroupResult => {
     const arms = names.map((name, index) => summarizeArm({ name, index, seeds: specification.seeds }, own))
     // The margin is one of the loss.
     const metrics = scores.map(score => ({
       ...score,
       comparisons: compareArms({ ...specification, margin: undefined }, arms, score),
     }))
-    return { label, conditions, arms, metrics, comparisons: compareArms(specification, arms) }
+    const comparisons = compareArms(specification, arms)
+    return { ...group, specification: { ...specification, ...unitsOf(own) }, arms, metrics, comparisons }
   })
   const inOrder = groups.flatMap(group =>
     group.records.toSorted((a, b) => names.indexOf(a.arm) - names.indexOf(b.arm) || a.seed - b.seed),
   )
-  const countsSteps = records.length > 0 && records.every(({ summary }) => summary.countsSteps)
-  const held = records.flatMap(({ data }) => data?.sites[0] ?? [])
-  const countsImages = held.length > 0 && held.every(({ classes }) => classes)
-  const isOnTestSet = records.some(({ scored }) => scored?.set === 'test')
+  return { specification, records: inOrder, common, varying, groups: results }
+}
+
+/** Finds what these cells counted, and what they were scored on. */
+function unitsOf(
+  records: readonly CellRecord[],
+): Pick<ReportSpecification, 'countsSteps' | 'countsImages' | 'mixesUnits' | 'isOnTestSet'> {
+  const areImages = new Set(records.flatMap(({ data }) => data?.sites[0] ?? []).map(({ classes }) => Boolean(classes)))
   return {
-    specification: { ...specification, countsSteps, countsImages, isOnTestSet },
-    records: inOrder,
-    common,
-    varying,
-    groups: results,
+    countsSteps: records.length > 0 && records.every(({ summary }) => summary.countsSteps),
+    countsImages: areImages.has(true) && areImages.size === 1,
+    mixesUnits: areImages.size > 1,
+    isOnTestSet: records.some(({ scored }) => scored?.set === 'test'),
   }
 }

@@ -4,6 +4,7 @@ import type { Estimate } from '../statistics/estimate.ts'
 import { pairedDifference, verdict } from '../statistics/paired.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
 import { type ArmResult, countApart, hasRounds } from './arm-result.ts'
+import { quoteConditions } from './condition-groups.ts'
 import { type Measure, measureOf } from './measure.ts'
 import type { ReportSpecification } from './report-specification.ts'
 
@@ -11,27 +12,37 @@ import type { ReportSpecification } from './report-specification.ts'
 const MOST_NAMES = 3
 
 /**
- * The experiment's result, in one sentence for each set of conditions. It calls an arm the best only if the 95% interval of its paired difference to every
- * other arm excludes zero.
+ * The experiment's result, in one line for each set of conditions. It calls an arm the best only if the 95% interval of
+ * its paired difference to every other arm excludes zero.
  */
 export function answer({ specification, groups }: Pick<Analysis, 'specification' | 'groups'>): string {
   if (specification.answer !== undefined) return specification.answer
   const arms = groups.flatMap(group => group.arms)
   const [done, missing] = [sum(arms, ({ runs }) => runs.planned - runs.missing), sum(arms, ({ runs }) => runs.missing)]
   if (done === 0) return 'No cell has finished yet.'
-  const found = specification.across ? acrossConditions(specification, groups) : ofGroups(specification, groups)
-  if (missing > 0) return `After ${done} of ${done + missing} cells: ${found}.`
-  const { length } = specification.seeds
-  return `${capitalized(found)} (${length === 1 ? 'one seed, so it may be chance' : `${length} seeds`}).`
+  const lines = specification.across ? acrossConditions(specification, groups) : ofGroups(groups)
+  if (missing === 0) return lines.map(capitalized).join('\n')
+  const progress = `After ${done} of ${done + missing} cells:`
+  return lines.length === 1 ? `${progress} ${lines[0]}` : [progress, ...lines.map(capitalized)].join('\n')
 }
 
 /** Answers for every set of conditions, in the order of the experiment's file. */
-function ofGroups(specification: ReportSpecification, groups: readonly GroupResult[]): string {
-  if (groups.length === 1) return comparison(specification, groups[0]!)
-  return `with ${groups.map(group => `${group.label}, ${comparison(specification, group)}`).join('. With ')}`
+function ofGroups(groups: readonly GroupResult[]): string[] {
+  return groups.map(group => {
+    const label = group.label && `${quoteConditions(group.varying)}: `
+    return `${label}${comparison(group)} ${seedsOf([group])}.`
+  })
 }
 
-function comparison(specification: ReportSpecification, group: GroupResult): string {
+/** Says how many seeds an answer rests on, which is what the arm with the fewest has run. */
+function seedsOf(groups: readonly GroupResult[]): string {
+  const counts = groups.flatMap(({ arms }) => arms.filter(hasRun).map(({ runs }) => runs.planned - runs.missing))
+  const least = Math.min(...counts)
+  return least === 1 ? '(one seed, so it may be chance)' : `(${least} seeds)`
+}
+
+function comparison(group: GroupResult): string {
+  const { specification } = group
   const measure = measureOf(group.arms, specification, specification.measure)
   const common = group.arms.filter(arm => hasRun(arm) && countApart(arm) === 0)
   const ran = common.filter(arm => !measure.needsRounds || hasRounds(arm))
@@ -134,11 +145,10 @@ function undecided(
 }
 
 /** Compares each arm under one condition with itself under another, for every combination of the other conditions. */
-function acrossConditions(specification: ReportSpecification, groups: readonly GroupResult[]): string {
+function acrossConditions(specification: ReportSpecification, groups: readonly GroupResult[]): string[] {
   const [name] = Object.keys(specification.across!) as [string]
   const byOthers = Map.groupBy(groups, ({ conditions }) => JSON.stringify({ ...conditions, [name]: undefined }))
-  const sentences = Array.from(byOthers.values(), alike => acrossLabels(specification, alike))
-  return sentences.map((sentence, i) => (i === 0 ? sentence : capitalized(sentence))).join('. ')
+  return Array.from(byOthers.values(), alike => `${acrossLabels(alike[0]!.specification, alike)} ${seedsOf(alike)}.`)
 }
 
 /** @param groups those that differ only in the condition of `across` */

@@ -15,7 +15,7 @@ import {
   type Tuning,
 } from '../cell-record.ts'
 import { NOTHING } from '../figure/format.ts'
-import { finalScore, LOSS, type Score, worstScore } from '../score.ts'
+import { finalScore, LOSS, ofSites, plainScore, type Score, scoreIn } from '../score.ts'
 import { type Estimate, estimate, median } from '../statistics/estimate.ts'
 import type { Censored } from '../statistics/ratio.ts'
 
@@ -108,13 +108,11 @@ export function finalEstimate({ complete }: ArmResult, score: Score): Estimate |
   )
 }
 
-/** The worst site's final score, with its own model or after any final mean. */
-export function worstEstimate({ complete }: ArmResult, score: Score, model: 'own' | 'final'): Estimate | undefined {
+/** The worst site's score with the model that the final mean gave it. */
+export function worstAfterFinalMean({ complete }: ArmResult, score: Score): Estimate | undefined {
   return scoreEstimate(
     score,
-    Array.from(complete.values(), cell =>
-      worstScore((model === 'own' ? ownSamples(cell) : cell.samples).at(-1)!, score),
-    ),
+    Array.from(complete.values(), cell => scoreIn(cell.samples.at(-1)!, ofSites(score, 'worst'))),
   )
 }
 
@@ -122,7 +120,8 @@ export function worstEstimate({ complete }: ArmResult, score: Score, model: 'own
  * Estimates a score's mean. Student's interval ignores an accuracy's range, so it is cut to that. A script may report
  * percentages, which exceed 1.
  */
-function scoreEstimate({ name }: Score, values: readonly number[]): Estimate | undefined {
+function scoreEstimate(score: Score, values: readonly number[]): Estimate | undefined {
+  const { name } = plainScore(score)
   const found = finiteEstimate(values)
   if (!found?.interval || name !== 'accuracy' || values.some(value => value < 0)) return found
   const { low, high } = found.interval

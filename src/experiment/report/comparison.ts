@@ -1,5 +1,5 @@
 import type { CellRecord, CellSample, Currency } from '../cell-record.ts'
-import { LOSS, type Score, scoreIn } from '../score.ts'
+import { LOSS, type Score, samplesFor, scoreIn } from '../score.ts'
 import { median } from '../statistics/estimate.ts'
 import { type PairedDifference, pairedDifference, type Verdict, verdict } from '../statistics/paired.ts'
 import { type Censored, pairedRatio, type Ratio } from '../statistics/ratio.ts'
@@ -143,7 +143,7 @@ function readAt(
 }
 
 function pointsOf(cell: CellRecord, score: Score, currency: Currency): Point[] {
-  return cell.samples.map(sample => ({ x: sample[currency], y: scoreIn(sample, score) }))
+  return samplesFor(cell, score).map(sample => ({ x: sample[currency], y: scoreIn(sample, score) }))
 }
 
 /** Returns a cell's scores against a cost. A model stays as it is when its run has ended. */

@@ -5,6 +5,8 @@ interface ConditionGroup {
   /** The conditions in which the groups differ, "10% churn, 64 peers"; empty if there is but one group. */
   readonly label: string
   readonly conditions: Conditions
+  /** The conditions of `label`. */
+  readonly varying: Conditions
   readonly records: readonly CellRecord[]
 }
 
@@ -41,11 +43,11 @@ export function groupByConditions(
         )
         return firstDifference(places[0]!, places[1]!) || natural.compare(a, b)
       })
-      .map(([, group]) => ({
-        label: describeConditions(pick(group[0]!.conditions, name => varying.includes(name))),
-        conditions: group[0]!.conditions,
-        records: group,
-      })),
+      .map(([, group]) => {
+        const { conditions } = group[0]!
+        const own = pick(conditions, name => varying.includes(name))
+        return { label: describeConditions(own), conditions, varying: own, records: group }
+      }),
   }
 }
 
@@ -59,16 +61,23 @@ function firstDifference(a: readonly number[], b: readonly number[]): number {
 }
 
 /** Describes conditions, as in "10% churn, 64 peers, links wan". */
-export function describeConditions(conditions: Conditions): string {
+export function describeConditions(conditions: Conditions, quote = (label: string): string => label): string {
   return Object.entries(conditions)
     .sort(([a], [b]) => natural.compare(a, b))
-    .map(([name, value]) => describeCondition(name, value))
+    .map(([name, value]) => describeCondition(name, value, quote))
     .join(', ')
 }
 
+/** Describes conditions where a sentence follows, as in `10% churn, case “equal peers”`. */
+export const quoteConditions = (conditions: Conditions): string => describeConditions(conditions, label => `“${label}”`)
+
 /** Describes a condition, as in "10% churn" or "one peer 5 times slower". */
-export function describeCondition(name: string, value: string | number): string {
-  return /^\d+(\.\d+)?%?(, |$)/.test(`${value}`) ? `${value} ${name}` : `${name} ${value}`
+export function describeCondition(
+  name: string,
+  value: string | number,
+  quote = (label: string): string => label,
+): string {
+  return /^\d+(\.\d+)?%?(, |$)/.test(`${value}`) ? `${value} ${name}` : `${name} ${quote(`${value}`)}`
 }
 
 function pick(conditions: Conditions, wanted: (name: string) => boolean): Conditions {

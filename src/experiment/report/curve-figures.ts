@@ -10,7 +10,7 @@ import {
 } from '../figure/format.ts'
 import type { ChartAxis, Line, LineChart } from '../figure/line-chart.ts'
 import type { Domain } from '../figure/scale.ts'
-import { type Score, scoreIn, siteScore, worstScore } from '../score.ts'
+import { ofSites, plainScore, type Score, scoreIn, siteScore, sitesOf, TRAINING_LOSS } from '../score.ts'
 import type { GroupResult } from './analysis.ts'
 import { type ArmResult, countApart } from './arm-result.ts'
 import { curveOf, meanCurve } from './mean-curve.ts'
@@ -123,9 +123,10 @@ export function metricFigure(
   metric: Score,
   target?: number,
 ): LineChart | undefined {
-  const { lines, absent } = linesOf(group, over, sample => scoreIn(sample, metric))
+  const { lines, absent } = linesOf(group, over, sample => scoreIn(sample, metric), sitesOf(metric) && withOwnModels)
+  const isOfTraining = plainScore(metric).name === TRAINING_LOSS.name
   return scoreChart(lines, over, metric, {
-    title: `Validation ${metric.name} against ${over.title}`,
+    title: `${isOfTraining ? 'The' : 'Validation'} ${metric.name} against ${over.title}`,
     rules: target === undefined ? [] : [{ y: target, label: 'target' }],
     notes: notes(
       lines,
@@ -138,9 +139,10 @@ const OWN_MODELS = 'The sites’ own models, before any final mean.'
 
 const withOwnModels = (cell: CellRecord): CellRecord => ({ ...cell, samples: ownSamples(cell) })
 
-/** The score of each arm's worst site. Undefined without scores of sites. */
+/** The score of each arm's worst site. Undefined if there is nothing to draw. */
 export function worstSiteFigure({ arms }: GroupResult, over: Horizontal, score: Score): LineChart | undefined {
-  const worst = (cell: CellRecord) => curveOf(withOwnModels(cell), over.pick, sample => worstScore(sample, score))
+  const worst = (cell: CellRecord) =>
+    curveOf(withOwnModels(cell), over.pick, sample => scoreIn(sample, ofSites(score, 'worst')))
   const lines = arms
     .map(arm => ({
       label: labelOf(arm),
@@ -158,7 +160,7 @@ export function sitesFigure(
   score: Score,
 ): LineChart | undefined {
   const [cell] = complete.values().map(withOwnModels)
-  if (!cell) return undefined
+  if (!cell?.samples.some(({ sites }) => sites)) return undefined
   const scoreOf =
     (site: number): Read =>
     sample => {
@@ -169,7 +171,7 @@ export function sitesFigure(
   const between = cell.samples.length > 2 ? cell.samples.slice(1, -1) : cell.samples
   const sites = new Set(between.flatMap(({ sites = [] }) => sites.map(({ site }) => site)))
   const members = Array.from(sites, site => curveOf(cell, over.pick, scoreOf(site)))
-  const points = meanCurve([curveOf(cell, over.pick, sample => worstScore(sample, score))])
+  const points = meanCurve([curveOf(cell, over.pick, sample => scoreIn(sample, ofSites(score, 'worst')))])
   return scoreChart([{ label: name, index, points, members }], over, score, {
     title: `Each site’s ${score.name}, seed ${cell.seed}`,
     notes: [`${OWN_MODELS} Thin lines: the sites. Thick line: the worst.`],
@@ -234,14 +236,19 @@ function rangeOf(lines: readonly Line[]): Domain {
 }
 
 /** Returns a line for each arm. `absent` has the arms that ran, but have no value that the axes can show. */
-function linesOf(group: GroupResult, over: Horizontal, y: Read): { lines: Line[]; absent: ArmResult[] } {
+function linesOf(
+  group: GroupResult,
+  over: Horizontal,
+  y: Read,
+  shown = (cell: CellRecord): CellRecord => cell,
+): { lines: Line[]; absent: ArmResult[] } {
   const lines: Line[] = []
   const absent: ArmResult[] = []
   const visible = (points: readonly { x: number; y: number }[]) =>
     over.kind === 'log' ? points.filter(point => point.x > 0) : [...points]
   for (const arm of group.arms) {
     const { index, complete, failed } = arm
-    const curves = [...complete.values()].map(cell => visible(curveOf(cell, over.pick, y)))
+    const curves = [...complete.values()].map(cell => visible(curveOf(shown(cell), over.pick, y)))
     const broken = failed.map(cell => visible(curveOf(cell, over.pick, y))).filter(run => run.length > 0)
     const points = meanCurve(curves)
     if (points.length > 0 || broken.length > 0) lines.push({ label: labelOf(arm), index, points, broken })

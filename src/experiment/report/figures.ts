@@ -2,7 +2,7 @@ import type { Drawing } from '../figure/drawing.ts'
 import { type ForestPlot, forestPlot } from '../figure/forest-plot.ts'
 import { type LineChart, lineChart } from '../figure/line-chart.ts'
 import { type RowChart, rowChart } from '../figure/row-chart.ts'
-import { costToTarget, LOSS, measuredScore, type Score, targetScoreOf } from '../score.ts'
+import { costToTarget, LOSS, measuredScore, plainScore, type Score, targetScoreOf } from '../score.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
 import { hasRounds } from './arm-result.ts'
 import { currencies, type RatioName } from './comparison.ts'
@@ -45,7 +45,8 @@ const ratioIds: Readonly<Record<keyof typeof ratioTitles, string>> = {
 }
 
 /** Curves, then comparisons, then staleness and idle time. Leaves out figures without data. */
-export function groupFigures(group: GroupResult, specification: ReportSpecification): Figure[] {
+export function groupFigures(group: GroupResult): Figure[] {
+  const { specification } = group
   const { target, command, timeLabel = VIRTUAL } = specification
   const measured = measuredScore(specification)
   const targetIn = ({ name }: Score) => (name === targetScoreOf(specification).name ? target : undefined)
@@ -87,9 +88,12 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
     ...currencies.flatMap(cost => losses(`loss-${cost}`, costs[cost])),
     ...losses('loss-rounds', overRounds, inRounds),
     ...metrics,
-    ...lines('worst-site', worstSiteFigure(group, costs.tokens, measured)),
+    ...lines('worst-site', worstSiteFigure(group, costs.tokens, plainScore(measured))),
     ...group.arms.flatMap(arm =>
-      lines(`sites-${arm.name}`, sitesFigure(arm, costs.tokens, measured)).map(each => ({ ...each, arm: arm.name })),
+      lines(`sites-${arm.name}`, sitesFigure(arm, costs.tokens, plainScore(measured))).map(each => ({
+        ...each,
+        arm: arm.name,
+      })),
     ),
     ...lines('consensus-distance', consensusFigure(group, costs.tokens)),
     ...forests(currencies.map(currency => [`equal-${currency}`, differenceFigure(group, specification, currency)])),

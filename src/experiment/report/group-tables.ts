@@ -9,11 +9,28 @@ import {
   formatScientific,
   NOTHING,
 } from '../figure/format.ts'
-import { costToTarget, LOSS, measuredScore, type Score, targetScoreOf } from '../score.ts'
+import {
+  costToTarget,
+  LOSS,
+  measuredScore,
+  ofSites,
+  plainScore,
+  type Score,
+  sitesOf,
+  TRAINING_LOSS,
+  targetScoreOf,
+} from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import type { Censored } from '../statistics/ratio.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
-import { type ArmResult, censoredMedian, countApart, finalEstimate, hasRounds, worstEstimate } from './arm-result.ts'
+import {
+  type ArmResult,
+  censoredMedian,
+  countApart,
+  finalEstimate,
+  hasRounds,
+  worstAfterFinalMean,
+} from './arm-result.ts'
 import { currencies } from './comparison.ts'
 import { describeDifference, describeRatio, describeVerdict } from './comparison-figures.ts'
 import { mixesAlone } from './consensus.ts'
@@ -25,10 +42,12 @@ import { idleParts } from './wait-notes.ts'
 
 const lossCaption = (specification: ReportSpecification): string =>
   `Final loss${lossUnit(specification, ' in *')}, and difference to the baseline at equal ${inUnit(specification, 'tokens')}`
+const OF_SITES = ['mean', 'worst'] as const
 const ROUNDS_CAPTION = 'Rounds to consensus: means over seeds'
 
 /** Tables of losses, costs and exchanges; for a group without training, one table of rounds. */
-export function groupTables(group: GroupResult, specification: ReportSpecification): Table[] {
+export function groupTables(group: GroupResult): Table[] {
+  const { specification } = group
   const { baseline, target, margin, timeLabel = VIRTUAL } = specification
   const table = (caption: string, columns: readonly Column[]): Table => ({
     caption,
@@ -45,22 +64,30 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
   }
   const tookMean = group.arms.some(({ complete }) => complete.values().some(cell => cell.beforeFinalMean))
   const own = (title: string): string => (tookMean ? `${title} before the final mean` : title)
-  const worst = (score: Score, model: 'own' | 'final'): Column => ({
-    title: model === 'own' ? own('worst peer') : 'worst peer after it',
-    cell: arm => mean(worstEstimate(arm, score, model), formatOf(score).value),
-  })
-  // Only sites that run a user's own script (`command`) have validation data of their own, on which one model scores
-  // differently.
-  const afterMean = (score: Score): Column[] => (tookMean && specification.command ? [worst(score, 'final')] : [])
+  const sites = (score: Score): Column[] => [
+    ...OF_SITES.map(which => ({
+      title: own(`${which} site`),
+      cell: (arm: ArmResult) => describeFinal(arm, ofSites(score, which)),
+    })),
+    // Only sites that run a user's own script (`command`) have validation data of their own, on which one model scores
+    // differently.
+    ...(tookMean && specification.command
+      ? [
+          {
+            title: 'worst site after it',
+            cell: (arm: ArmResult) => mean(worstAfterFinalMean(arm, score), formatOf(score).value),
+          },
+        ]
+      : []),
+  ]
   const { name: measured } = measuredScore(specification)
   const judged = margin === undefined ? [] : [verdictColumn(baseline)]
   return [
     table(lossCaption(specification), [
       { title: 'runs', cell: describeRuns },
       { title: 'averaged model', cell: arm => describeFinal(arm, LOSS) },
-      { title: own('mean peer'), cell: arm => mean(arm.lossOfPeersMean, formatLoss) },
-      { title: own('worst peer'), cell: arm => mean(arm.lossOfWorstPeer, formatLoss) },
-      ...afterMean(LOSS),
+      ...sites(LOSS),
+      { title: TRAINING_LOSS.name, cell: arm => mean(finalEstimate(arm, TRAINING_LOSS), formatLoss) },
       differenceColumn([group], baseline),
       ...judged,
       ...(measured === LOSS.name ? measureColumns([group], specification) : []),
@@ -72,8 +99,7 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
           title: `at equal ${inUnit(specification, cost)}`,
           cell: differenceCell([group], baseline, metric, cost),
         })),
-        worst(metric, 'own'),
-        ...afterMean(metric),
+        ...(sitesOf(metric) ? [] : sites(metric)),
       ]),
     ),
     ...(target === undefined
@@ -149,11 +175,24 @@ export function summaryRows({ groups, specification }: Analysis): {
   const metrics = (groups[0]?.metrics ?? []).map(
     (metric): Column => ({ title: metric.name, cell: arm => mean(finalEstimate(arm, metric), formatOf(metric).value) }),
   )
-  const measured = metrics.filter(({ title }) => title === measuredScore(specification).name)
+  const score = measuredScore(specification)
+  const plain = plainScore(score)
+  const measured = metrics.filter(({ title }) => title === score.name || title === plain.name)
+  // Beside a verdict on the sites, the other ways to look at the same score show what it depends on.
+  const compared: Column[] = sitesOf(score)
+    ? [
+        { title: score.name, cell: arm => describeFinal(arm, score) },
+        ...OF_SITES.filter(which => which !== sitesOf(score)).map(which => ({
+          title: `${which} site`,
+          cell: (arm: ArmResult) => mean(finalEstimate(arm, ofSites(score, which)), formatOf(score).value),
+        })),
+        { title: 'averaged model', cell: arm => mean(finalEstimate(arm, plain), formatOf(score).value) },
+      ]
+    : measured
   // A narrow terminal drops the last columns, so those of the answer come first.
   const rounds = target === undefined ? [] : roundsColumns(groups, 'rounds to target')
   const isByRounds = costToTarget(specification.measure ?? '') === 'rounds'
-  const leading = [...(isByRounds ? rounds : []), ...measured, ...measureColumns(groups, specification)]
+  const leading = [...(isByRounds ? rounds : []), ...compared, ...measureColumns(groups, specification)]
   const trained: Column[] = [
     ...leading,
     { title: 'loss', cell: arm => mean(arm.loss, formatLoss) },
@@ -209,7 +248,7 @@ function measureColumns(groups: readonly GroupResult[], specification: ReportSpe
   if (score.name === LOSS.name && currency === 'tokens') return []
   return [
     {
-      title: `Δ ${score.name} at equal ${inUnit(specification, currency)}`,
+      title: `Δ ${sitesOf(score) ? `${sitesOf(score)} site` : score.name} at equal ${inUnit(specification, currency)}`,
       cell: differenceCell(groups, specification.baseline, score, currency),
     },
   ]

@@ -1,6 +1,6 @@
 import { ownSamples } from '../cell-record.ts'
 import { formatBytes, formatDuration } from '../figure/format.ts'
-import { costToTarget, LOSS, measuredScore } from '../score.ts'
+import { costToTarget, LOSS, measuredScore, plainScore } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import type { BySeed } from '../statistics/paired.ts'
 import type { Censored } from '../statistics/ratio.ts'
@@ -87,7 +87,7 @@ function atEqualCost(arms: readonly ArmResult[], specification: ReportSpecificat
   const { currency, ...score } = measuredScore(specification)
   const noun = `${score.name} at equal ${inUnit(specification, currency)}`
   const format = formatOf(score)
-  const unit = score.name === LOSS.name ? lossUnit(specification, '*', 'nats') : format.unit
+  const unit = plainScore(score).name === LOSS.name ? lossUnit(specification, '*', 'nats') : format.unit
   const rises = score.better === 'higher'
   const read = scoresAt(arms, specification.seeds, score, currency)
   return {

@@ -4,7 +4,7 @@ import { inlineSvg } from '../figure/drawing.ts'
 import { formatDuration } from '../figure/format.ts'
 import { element, escapeText as escapeMarkup } from '../figure/svg.ts'
 import { marker } from '../figure/theme.ts'
-import { LOSS, measuredScore, type Score, targetScoreOf } from '../score.ts'
+import { LOSS, measuredScore, plainScore, type Score, targetScoreOf } from '../score.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
 import { answer } from './answer.ts'
 import type { ArmResult } from './arm-result.ts'
@@ -17,7 +17,7 @@ import { withoutLocalPaths } from './local-paths.ts'
 import { pageScript, pageStyle } from './page-style.ts'
 import { lossUnit, onSet, targetName } from './report-specification.ts'
 import { formatOf } from './score-format.ts'
-import { describeCoverage, describeScored, setupWarnings } from './setup-notes.ts'
+import { describeCoverage, describeScored, failureWarnings, setupWarnings } from './setup-notes.ts'
 import { siteTable } from './site-tables.ts'
 import type { Table } from './table.ts'
 import { tuningNotes, tuningTables } from './tuning-notes.ts'
@@ -63,11 +63,14 @@ export function page(analysis: Analysis, { across, groups }: PageFigures): strin
     '<main>',
     `<p class="faint">murmur experiment ${escapeText(specification.name)}</p>`,
     `<h1>${escapeText(specification.question)}</h1>`,
-    `<p class="answer">${escapeText(answer(analysis))}</p>`,
+    ...answer(analysis)
+      .split('\n')
+      .map(line => `<p class="answer">${escapeText(line)}</p>`),
     main.length > 0 ? element('section', { class: 'opening' }, figureGrid(main, main.length > 2 ? COMPACT : WIDE)) : '',
     specification.description ? `<p>${escapeText(specification.description)}</p>` : '',
     findings([
       ...(specification.findings ?? []),
+      ...failureWarnings(analysis),
       ...setupWarnings(analysis),
       ...tuningNotes(analysis).warnings,
       ...waitNotes(analysis),
@@ -75,7 +78,7 @@ export function page(analysis: Analysis, { across, groups }: PageFigures): strin
     facts(analysis),
     groups.length === 0 ? '<p>No cell has finished yet.</p>' : '',
     acrossSection(across, analysis),
-    ...groups.map(({ result, figures }) => section(result, figures, analysis)),
+    ...groups.map(({ result, figures }) => section(result, figures)),
     method(analysis),
     '</main>',
     `<script>${pageScript}</script>`,
@@ -154,15 +157,15 @@ function findings(sentences: readonly string[]): string {
   return sentences.length === 0 ? '' : element('ul', {}, ...sentences.map(text => `<li>${escapeText(text)}</li>`))
 }
 
-function section(result: GroupResult, figures: readonly PageFigure[], { specification }: Analysis): string {
+function section(result: GroupResult, figures: readonly PageFigure[]): string {
   return element(
     'section',
     {},
     `<h2>${escapeText(result.label || 'Results')}</h2>\n`,
-    ...groupTables(result, specification).map(renderTable),
+    ...groupTables(result).map(renderTable),
     ...tuningTables(result).map(renderTable),
     failures(result),
-    ...result.arms.map(arm => sitesOf(arm, figures, measuredScore(specification))),
+    ...result.arms.map(arm => sitesOf(arm, figures, plainScore(measuredScore(result.specification)))),
     figureGrid(figures.filter(({ arm }) => arm === undefined)),
   )
 }

@@ -8,7 +8,7 @@ export const VIRTUAL = 'virtual time'
  * @param form a phrase with `*` for the unit
  */
 export function lossUnit(specification: ReportSpecification, form: string, unit = 'nats per token'): string {
-  return specification.command ? '' : form.replace('*', inUnit(specification, unit))
+  return specification.command ? '' : form.replace('*', specification.mixesUnits ? 'nats' : inUnit(specification, unit))
 }
 
 /** Adapts one of the report's own phrases: "tokens" become "steps" where a script counted none, or "images". */
@@ -55,6 +55,8 @@ export interface ReportSpecification extends Measured {
   /** Whether the script counted steps instead of tokens. `analyse` finds this in the records. */
   readonly countsSteps?: boolean
   readonly countsImages?: boolean
+  /** Whether some cells count images and others tokens. */
+  readonly mixesUnits?: boolean
   /** Whether the cells were scored on a test set. `analyse` finds this in the records. */
   readonly isOnTestSet?: boolean
   /** Sentences below the answer. */

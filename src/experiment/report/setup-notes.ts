@@ -34,6 +34,19 @@ export function setupWarnings({ records }: Analysis): string[] {
   ]
 }
 
+/** Says for each arm with failed cells how many failed, and why the first one did. */
+export function failureWarnings({ groups }: Analysis): string[] {
+  return groups.flatMap(({ label, arms }) =>
+    arms.flatMap(({ name, failed, complete }) => {
+      const [first] = failed
+      const count = `${failed.length} of ${failed.length + complete.size}`
+      return first
+        ? `${name}${label && ` (${label})`} failed in ${count} runs. Seed ${first.seed}: ${first.reason}`
+        : []
+    }),
+  )
+}
+
 /** Describes each way in which cells divided the data, as in "20 sites on 20 of 20 partitions". */
 export function describeCoverage(records: readonly CellRecord[]): string {
   const ways = records.flatMap(record => {

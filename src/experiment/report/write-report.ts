@@ -11,7 +11,7 @@ import { acrossFigures, type Figure, groupFigures, mainFigureId } from './figure
 import { summaryRows } from './group-tables.ts'
 import { type PageFigure, page } from './page.ts'
 import type { ReportSpecification } from './report-specification.ts'
-import { describeScored, setupWarnings } from './setup-notes.ts'
+import { describeScored, failureWarnings, setupWarnings } from './setup-notes.ts'
 import { tuningNotes } from './tuning-notes.ts'
 import { waitNotes } from './wait-notes.ts'
 
@@ -61,7 +61,7 @@ export function renderReport({ specification, records }: ReportInit): ReportFile
   const prefixes = filePrefixes(analysis.groups)
   const groups = analysis.groups.map(result => ({
     result,
-    figures: placed(prefixes.get(result)!, groupFigures(result, analysis.specification)),
+    figures: placed(prefixes.get(result)!, groupFigures(result)),
   }))
   const across = placed('across', acrossFigures(analysis))
   const figures = [...across, ...groups.flatMap(group => group.figures)]
@@ -102,18 +102,21 @@ function cellsJson({ records }: Analysis): string {
 /** The answer and the results in a few columns, for a terminal. */
 export function renderSummary(
   init: ReportInit,
-): { answer: string; scored: string; waits: string[]; figures: string[] } & ReturnType<typeof summaryRows> &
+): { answer: string; scored: string; waits: string[]; figures: string[]; records: readonly CellRecord[] } & ReturnType<
+  typeof summaryRows
+> &
   ReturnType<typeof tuningNotes> {
   const analysis = analyse(init.specification, init.records)
   const { choices, warnings } = tuningNotes(analysis)
   return {
+    records: analysis.records,
     answer: answer(analysis),
     scored: describeScored(analysis.records),
     waits: waitNotes(analysis),
     figures: mainFigures(analysis),
     ...summaryRows(analysis),
     choices,
-    warnings: [...setupWarnings(analysis), ...warnings],
+    warnings: [...failureWarnings(analysis), ...setupWarnings(analysis), ...warnings],
   }
 }
 
@@ -121,7 +124,7 @@ export function renderSummary(
 function mainFigures({ groups, specification }: Analysis): string[] {
   const wanted = mainFigureId(specification)
   return [...filePrefixes(groups)].flatMap(
-    ([group, prefix]) => placed(prefix, groupFigures(group, specification)).find(({ id }) => id === wanted)?.path ?? [],
+    ([group, prefix]) => placed(prefix, groupFigures(group)).find(({ id }) => id === wanted)?.path ?? [],
   )
 }
 

@@ -30,6 +30,8 @@ interface LocalTrainingInit {
   /** The seed of dropout masks. The number of the step is added. */
   seed: number
   signal?: AbortSignal | undefined
+  /** Receives the loss of each batch. */
+  onLoss?(loss: number): void
 }
 
 /** Trains for one FedAvg client after the other. A client retains nothing between rounds, so one replica serves all. */
@@ -76,7 +78,7 @@ export class FedAvgClient implements AsyncDisposable {
   async train(
     model: Float32Array,
     batches: Iterable<Batch>,
-    { rateAt, seed, signal }: LocalTrainingInit,
+    { rateAt, seed, signal, onLoss }: LocalTrainingInit,
   ): Promise<number> {
     await this.#replica.restore(model)
     let age = 0
@@ -88,6 +90,7 @@ export class FedAvgClient implements AsyncDisposable {
         const message = `A client's loss is ${loss} (gradient norm ${gradientNorm}): lower the learning rate (now ${learningRate})`
         throw new MurmurError({ code: 'VALUES_INVALID', message })
       }
+      onLoss?.(loss)
       age++
     }
     return age

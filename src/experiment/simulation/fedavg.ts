@@ -9,6 +9,7 @@ import type { CellSample } from '../cell-record.ts'
 import { type CellOutcome, judgeTarget, untrained } from '../cells/outcome.ts'
 import type { Scorer } from '../cells/scorer.ts'
 import { describeHoldings, partitionOf } from '../cells/site-data.ts'
+import { TrainingLosses } from '../cells/training-losses.ts'
 import type { FedAvgSettings } from '../specification/fedavg-settings.ts'
 import { absoluteLinks } from '../specification/relative-links.ts'
 import { FedAvgClient, localBatches } from './fedavg-client.ts'
@@ -38,6 +39,7 @@ export async function simulateFedAvg(
   const schedule = createSchedule(run.schedule)(Math.ceil(budget / peers))
   const stream = random(seed).fork('fedavg')
   const costs = new RoundCosts(scenario, pool.layout.length)
+  const losses = new TrainingLosses()
   await using client = await FedAvgClient.open(pool)
   const model = client.allocate()
   const next = client.allocate()
@@ -55,7 +57,8 @@ export async function simulateFedAvg(
     for (const [i, site] of sites.entries()) {
       const own = round.fork(site)
       const batches = localBatches(held[i]!, { size: run.batch, epochs: fedavg.epochs }, own.fork('batches'))
-      const steps = await client.train(model, batches, { rateAt, seed: own.integer(2 ** 31), signal })
+      const onLoss = (loss: number): void => losses.add(site, loss)
+      const steps = await client.train(model, batches, { rateAt, seed: own.integer(2 ** 31), signal, onLoss })
       addScaled(next, client.parameters, held[i]!.count / total)
       costs.addSite(site, steps)
       onProgress?.(Math.min(1, costs.steps / budget))
@@ -69,9 +72,9 @@ export async function simulateFedAvg(
   const data = await describeHoldings(pool, run, peers)
   for (let rounds = 0; ; rounds++) {
     const spent = { tokens: costs.steps * pool.tokensPerStep, time: costs.ms / 1000, bytes: costs.bytes, rounds }
-    samples.push({ ...spent, ...(await scoreCommonModel(scorer, model)) })
+    samples.push(losses.take()({ ...spent, ...(await scoreCommonModel(scorer, model)) }))
     onSample?.(samples.at(-1)!)
-    const { status, summary } = judgeTarget(samples, scenario)
+    const { status, summary } = judgeTarget({ samples }, scenario)
     const isDone = costs.steps >= budget || (scenario.stopAtTarget && summary.target?.reached)
     if (isDone || spent.time >= scenario.timeLimit) {
       const ending = isDone ? { status } : timeLimitReached(scenario, samples, costs.steps / budget)

@@ -4,7 +4,7 @@ import type { CellSample, SiteScore } from '../cell-record.ts'
 import type { Scorer } from '../cells/scorer.ts'
 
 /** Up to this many peers, every local model is evaluated for every sample. */
-const ALL_EVALUATED = 32
+export const ALL_EVALUATED = 32
 
 /**
  * The number of evenly spaced peers that represent a larger swarm until its last sample, and any swarm when pairs are
@@ -31,11 +31,12 @@ export interface PeerSample {
  * Measures a swarm at this moment: the validation losses of the averaged model and of the peers' own, and the consensus
  * distance. The averaged model has the mean of the trunk over all peers, and of each expert over those that train it.
  * @param peers at least one peer. Their parameters are copied before anything is awaited.
+ * @param scoresAll whether every site is scored even in a large swarm
  */
 export async function sampleSwarm(
   scorer: Scorer,
   peers: readonly PeerSample[],
-  isLast = false,
+  scoresAll = false,
 ): Promise<Omit<CellSample, 'tokens' | 'time' | 'bytes'>> {
   const everywhere = meanOfTrainers(peers, scorer.layout)
   const groups = groupsOf(peers, everywhere, scorer.trunkLength)
@@ -47,7 +48,7 @@ export async function sampleSwarm(
   const all = peers.map(({ parameters, expert = 0, site }, i) => ({ parameters, expert, site: site ?? i }))
   const some = all.filter((_, i) => i % stride === 0)
   const pairs = comparePairs(some.map(({ parameters }) => parameters.subarray(0, scorer.trunkLength)))
-  const evaluated = isLast || peers.length <= ALL_EVALUATED ? all : some
+  const evaluated = scoresAll || peers.length <= ALL_EVALUATED ? all : some
   const sites = await scoreSites(
     scorer,
     evaluated.map(peer => ({ ...peer, parameters: peer.parameters.slice() })),

@@ -10,6 +10,7 @@ import type { ScorerInit } from '../cells/scorer.ts'
 import type { FaultsInit } from '../faults/fault-schedule.ts'
 import type { Target } from '../score.ts'
 import type { FedAvgSettings } from '../specification/fedavg-settings.ts'
+import { peerName } from '../specification/peer-names.ts'
 import type { RelativeLinks } from '../specification/relative-links.ts'
 
 /** Everything that determines a cell, which is one simulated run of an experiment, but its name. */
@@ -17,9 +18,9 @@ export interface Scenario extends Target, ScorerInit {
   /** The number of peers that begin together. */
   peers: number
   /**
-   * The specification of every peer. Peers pace themselves and end as in a real run. The exception is `steps` on evenly
-   * mixed data without `sites`: then the swarm as a whole makes exactly `peers` times as many steps, so that algorithms
-   * are compared at equal tokens.
+   * The specification of every peer. Peers pace themselves and end as in a real run. The exception is `steps` without
+   * `sites`: then the swarm as a whole makes exactly `peers` times as many steps, however its data is divided, so that
+   * algorithms are compared at equal tokens.
    */
   run: RunSpecification
   /** The file of the run's `averaging.module`. */
@@ -46,6 +47,8 @@ export interface Scenario extends Target, ScorerInit {
   stopAtTarget?: boolean
   /** The virtual seconds after which the cell ends in any case. */
   timeLimit: number
+  /** Whether every sample scores all sites, even of a large swarm. @default only the last does */
+  scoresAllSites?: boolean
   /** Whether every peer makes exactly `run.steps` steps, as a real one does. @default false: faster peers make more */
   ownSteps?: boolean
   /** The peers' names, which determine the order of their data. @default peer-0000, peer-0001 ... */
@@ -61,15 +64,15 @@ export interface SimulateInit {
 }
 
 export const peerNames = ({ peers, names }: Pick<Scenario, 'peers' | 'names'>): string[] =>
-  Array.from({ length: peers }, (_, i) => names?.[i] ?? `peer-${String(i).padStart(4, '0')}`)
+  Array.from({ length: peers }, (_, i) => names?.[i] ?? peerName(i))
 
 /** Returns how a cell ends that has run out of virtual time. @param done the share of its tokens that it has trained on */
 export function timeLimitReached(
   scenario: Scenario,
-  samples: readonly CellSample[],
+  samples: CellSample[],
   done: number,
 ): Pick<CellRecord, 'status' | 'reason'> {
   const reason = `The time limit of ${scenario.timeLimit} virtual seconds was reached with ${Math.floor(100 * done)}% of the tokens`
   // With a target, what counts is whether and when the peers reached it.
-  return { status: scenario.target === undefined ? 'failed' : judgeTarget(samples, scenario).status, reason }
+  return { status: scenario.target === undefined ? 'failed' : judgeTarget({ samples }, scenario).status, reason }
 }

@@ -1,7 +1,6 @@
 import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { hasLabelSkew } from '../../compute/data/peer-partition.ts'
 import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
 import { ShardTrainers } from '../../compute/trainer/shard-trainers.ts'
 import type { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
@@ -20,12 +19,13 @@ import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { attacks } from '../attacks/attacks.ts'
 import { type Disguise, disguise } from '../attacks/disguise.ts'
-import type { CellRecord, CellSample } from '../cell-record.ts'
+import type { CellRecord, CellSample, Currency } from '../cell-record.ts'
 import { roundsAfter } from '../cells/averaging-rounds.ts'
 import { CellTotals, slowestLink } from '../cells/cell-totals.ts'
 import { type CellOutcome, judgeTarget, withModels } from '../cells/outcome.ts'
 import { openScorer, type Scorer } from '../cells/scorer.ts'
 import { describeHoldings, partitionOf } from '../cells/site-data.ts'
+import { TrainingLosses } from '../cells/training-losses.ts'
 import { faultSchedule } from '../faults/fault-schedule.ts'
 import { absoluteLinks } from '../specification/relative-links.ts'
 import { usesDrawnDigits, writeDrawnDigits } from './drawn-digits.ts'
@@ -95,6 +95,7 @@ class Simulation {
   readonly #peers: readonly VirtualPeer[]
   readonly #honest: readonly VirtualPeer[]
   readonly #samples: CellSample[] = []
+  readonly #losses = new TrainingLosses()
   readonly #budget: number
   /** The number of honest peers that train on data of their own. */
   readonly #withText: number
@@ -110,12 +111,14 @@ class Simulation {
   #sampling = false
   #data: CellOutcome['data']
   #beforeFinalMean: CellSample | undefined
+  /** The totals at the moment when the cell had spent its budget, or else when it ended. Nothing counts afterwards. */
+  #totals: ReturnType<CellTotals['summary']> | undefined
 
   constructor({ pool, scorer, averager }: SimulationComponents, scenario: Scenario, init: SimulateInit) {
     const { run, seed, attack, ownSteps = false } = scenario
     const honest = scenario.peers - (attack?.attackers ?? 0)
     const { steps: share = 0, tokens } = run
-    this.#runsToEnd = (run.sites ?? run.time) !== undefined || hasLabelSkew(run.data)
+    this.#runsToEnd = (run.sites ?? run.time) !== undefined
     const endThemselves = ownSteps || tokens !== undefined || this.#runsToEnd
     const division = divisionOf(run)
     this.#parts = division && new ShardTrainers(pool, division)
@@ -161,8 +164,9 @@ class Simulation {
             keepsCheckpoints: scenario.churn !== undefined || scenario.faults !== undefined,
             disguise: i < honest ? undefined : this.#disguise(),
             onEvent: event => {
-              if (i >= honest) return
+              if (i >= honest || this.#totals) return
               this.#ledger.record(event, this.#peers[i]!.hasText, id)
+              if (event.type === 'step' && this.#peers[i]!.hasText) this.#losses.add(i, event.loss)
               if (event.type === 'step') this.#onStep()
               else if (event.type === 'state' && event.state === 'training') this.#onTraining()
             },
@@ -293,7 +297,7 @@ class Simulation {
   }
 
   #isDone(): boolean {
-    if (this.#scenario.stopAtTarget && judgeTarget(this.#samples, this.#scenario).summary.target?.reached) return true
+    if (this.#scenario.stopAtTarget && this.#judge().summary.target?.reached) return true
     return !this.#runsToEnd && this.#done() >= 1
   }
 
@@ -309,35 +313,55 @@ class Simulation {
   }
 
   async #sample(): Promise<void> {
-    this.#add(
-      await this.#measure(({ sample, last }) => sample ?? (this.#runsToEnd ? last : undefined), this.#done() >= 1),
-    )
+    const spent = this.#spent()
+    const withLosses = this.#losses.take()
+    const isLast = this.#done() >= 1
+    const models =
+      isLast && !this.#runsToEnd
+        ? await this.#settledModels()
+        : this.#honest.map(({ sample, last }) => sample ?? (this.#runsToEnd ? last : undefined))
+    this.#add(withLosses({ ...spent, ...(await this.#score(models, isLast)) }))
+  }
+
+  /**
+   * Returns the models with which a cell ends that its peers would outlast. Under a synchronous algorithm, some sites
+   * still wait for the averaging round of their last step, without which their models would look worse than they are.
+   */
+  #settledModels(): Promise<(PeerSample | undefined)[]> {
+    this.#closeTotals()
+    return Promise.all(this.#honest.map(peer => peer.settled()))
   }
 
   async #sampleEnd(): Promise<void> {
+    const spent = this.#spent()
+    const withLosses = this.#losses.take()
+    const measure = async (modelOf: (peer: VirtualPeer) => PeerSample | undefined): Promise<CellSample> =>
+      withLosses({ ...spent, ...(await this.#score(this.#honest.map(modelOf), true)) })
     if (this.#honest.some(peer => peer.beforeFinalMean))
-      this.#beforeFinalMean = await this.#measure(peer => peer.beforeFinalMean ?? peer.last, true)
-    this.#add(await this.#measure(({ sample, last }) => sample ?? last, true))
+      this.#beforeFinalMean = await measure(peer => peer.beforeFinalMean ?? peer.last)
+    this.#add(await measure(({ sample, last }) => sample ?? last))
   }
 
-  /** Takes one sample of the honest peers' models, in no virtual time. */
-  async #measure(modelOf: (peer: VirtualPeer) => PeerSample | undefined, isLast: boolean): Promise<CellSample> {
-    const isWeighted = this.#scenario.run.sites?.weights === 'examples'
-    const live = await this.#completed(
-      this.#honest.flatMap((peer, site) => {
-        const model = modelOf(peer)
-        return model ? { ...model, site, weight: isWeighted ? this.#data?.sites[site]?.examples : 1 } : []
-      }),
-    )
-    const spent = {
+  #spent(): Pick<CellSample, Currency | 'rounds'> {
+    return {
       tokens: this.#ledger.tokens,
       time: this.#time.now() / 1000,
       bytes: this.#bytesSent(),
       ...roundsAfter(this.#scenario.run, this.#ledger.steps / this.#withText),
     }
+  }
+
+  /** Scores the honest peers' models in no virtual time. @param models by site, and undefined for one that is down */
+  async #score(models: readonly (PeerSample | undefined)[], isLast: boolean): ReturnType<typeof sampleSwarm> {
+    const isWeighted = this.#scenario.run.sites?.weights === 'examples'
+    const live = await this.#completed(
+      models.flatMap((model, site) =>
+        model ? { ...model, site, weight: isWeighted ? this.#data?.sites[site]?.examples : 1 } : [],
+      ),
+    )
     const peers = live.length > 0 ? live : await this.#initialPeers()
-    const measured = await this.#time.busy(sampleSwarm(this.#scorer, peers, isLast))
-    return { ...spent, ...(live.length > 0 ? measured : atAllSites(measured, this.#honest.length)) }
+    const measured = await this.#time.busy(sampleSwarm(this.#scorer, peers, isLast || this.#scenario.scoresAllSites))
+    return live.length > 0 ? measured : atAllSites(measured, this.#honest.length)
   }
 
   /** Completes each peer's stage or slice to a whole model, if the model is split. */
@@ -366,15 +390,20 @@ class Simulation {
   }
 
   #finished(): Pick<CellRecord, 'status' | 'reason'> {
-    return { status: judgeTarget(this.#samples, this.#scenario).status }
+    return { status: this.#judge().status }
   }
 
   #summary(): CellOutcome['summary'] {
+    return { ...this.#closeTotals(), ...this.#judge().summary, started: (this.#started ?? 0) / 1000 }
+  }
+
+  #closeTotals(): ReturnType<CellTotals['summary']> {
     for (const id of [...this.#upSince.keys()]) this.#wentDown(id)
-    return {
-      ...this.#ledger.summary(this.#upMs, this.#bytesSent(), this.#bandwidth),
-      ...judgeTarget(this.#samples, this.#scenario).summary,
-      started: (this.#started ?? 0) / 1000,
-    }
+    this.#totals ??= this.#ledger.summary(this.#upMs, this.#bytesSent(), this.#bandwidth)
+    return this.#totals
+  }
+
+  #judge(): ReturnType<typeof judgeTarget> {
+    return judgeTarget({ samples: this.#samples, beforeFinalMean: this.#beforeFinalMean }, this.#scenario)
   }
 }

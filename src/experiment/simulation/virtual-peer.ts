@@ -94,6 +94,8 @@ export class VirtualPeer {
   #trainer: OpenedTrainer | undefined
   #part: number
   #checkpoint: SavedState | undefined
+  /** Present from the end of a step until the next begins. It has what waits for that, as `settled` does. */
+  #betweenSteps: (() => void)[] | undefined
   #lives = 0
   #death = new AbortController()
 
@@ -118,6 +120,28 @@ export class VirtualPeer {
     if (!this.#trainer) return undefined
     const { parameters, trains } = this.#trainer
     return { parameters, expert: this.#init.expert, part: this.#part, trains: trains?.() }
+  }
+
+  /**
+   * Returns a copy of the parameters with which the peer begins a step: its present one, or else its next. So an
+   * averaging round that is due has taken place. Undefined if the peer is down by then.
+   */
+  settled(): Promise<PeerSample | undefined> {
+    return new Promise(resolve => {
+      const copy = (): void => resolve(this.#copy())
+      if (this.#betweenSteps) this.#betweenSteps.push(copy)
+      else copy()
+    })
+  }
+
+  #copy(): PeerSample | undefined {
+    const { sample } = this
+    return sample && { ...sample, parameters: sample.parameters.slice() }
+  }
+
+  #settle(): void {
+    for (const copy of this.#betweenSteps ?? []) copy()
+    this.#betweenSteps = undefined
   }
 
   /**
@@ -188,8 +212,11 @@ export class VirtualPeer {
   }
 
   #onEvent(event: TelemetryEvent): void {
-    const sample = event.type === 'evaluation' && this.sample
-    if (sample) this.#validated = [...this.#validated.slice(-1), { ...sample, parameters: sample.parameters.slice() }]
+    // The hosts of a split model work on several steps at once, so they are never between two.
+    if (event.type === 'step' && !this.#c.parts) this.#betweenSteps ??= []
+    if (event.type === 'state') this.#settle()
+    const copy = event.type === 'evaluation' && this.#copy()
+    if (copy) this.#validated = [...this.#validated.slice(-1), copy]
     if (event.type === 'final-mean') this.beforeFinalMean = this.#validated.at(-2)
     if (event.type === 'result') this.model = event.model
     this.#init.onEvent(event)
@@ -210,7 +237,16 @@ export class VirtualPeer {
         expert,
         trains,
         secret: repeatable(random.fork('secret').fork(id).fork(life)),
-        adapt: (graph, gradients) => timedGraph(disguise?.graph(graph, gradients) ?? graph, time, stepTime, dead),
+        adapt: (graph, gradients) => {
+          const timed = timedGraph(disguise?.graph(graph, gradients) ?? graph, time, stepTime, dead)
+          return {
+            ...timed,
+            lossAndGradients: (batch, init) => {
+              this.#settle()
+              return timed.lossAndGradients(batch, init)
+            },
+          }
+        },
       })
     }
     return await parts.trainer({
@@ -229,12 +265,14 @@ export class VirtualPeer {
     this.#death.abort()
     this.beforeCheckpoint = undefined
     this.#trainer = undefined
+    this.#settle()
     this.#c.network.kill(this.id)
   }
 
   #end(dead: AbortSignal, error: unknown): void {
     if (dead.aborted) return
     this.last = this.sample
+    this.#settle()
     this.#trainer = undefined
     this.#init.onEnd(error)
   }

@@ -55,8 +55,8 @@ const settings = {
   /** The number of peers that start together. */
   peers: z.int().min(1).max(65_536),
   /**
-   * A run specification. Its `steps` are each peer's share of the tokens, which the cell counts exactly; with `tokens`, the peers
-   * count and end as in a real run. Its seed is the cell's.
+   * A run specification. The cell ends after `peers` times its `steps`; with `tokens`, the peers count and end as in a
+   * real run. Its seed is the cell's.
    */
   run: z.record(z.string(), z.unknown()),
   compute: z.discriminatedUnion('kind', [...computeTimeSchema.options, trace]),
@@ -100,8 +100,8 @@ export type Changes = z.infer<typeof changes>
 export const settingsSchema = z.strictObject({
   peers: settings.peers.default(8),
   run: settings.run.default({}),
-  compute: settings.compute.default(() => computeTimeSchema.parse({ base: 100 })),
-  links: settings.links.default(() => linksSchema.parse({ kind: 'wan' })),
+  compute: settings.compute,
+  links: settings.links,
   churn: settings.churn.nullish(),
   faults: settings.faults.nullish(),
   attack: settings.attack.nullish(),
@@ -139,7 +139,7 @@ export const experimentSchema = z.strictObject({
   baseline: name.optional(),
   /** Non-inferiority margin in nats per token, declared before the runs. */
   margin: z.number().gt(0).max(10).optional(),
-  /** What the averaged model is to reach: a value of the metric that `measure` names, or else a loss. A mapping says which. */
+  /** What the measured model is to reach: a value of the metric that `measure` names, or else a loss. A mapping says which. */
   target: z.union([z.number(), z.record(name, z.number())]).optional(),
   /** A simulated cell ends at the first measurement that reaches the target. Its schedule stays that of the whole run. */
   stopAtTarget: z.boolean().optional(),
@@ -172,5 +172,8 @@ export const experimentSchema = z.strictObject({
   /** Dimension -> label -> changed settings. Every arm runs under every combination. */
   conditions: z.record(name, z.record(name, changes)).default({}),
 })
+
+/** An experiment as its file has it: see docs/reference/experiments.md. */
+export type ExperimentFile = z.input<typeof experimentSchema>
 
 export type ExperimentDefinition = z.infer<typeof experimentSchema>

@@ -14,8 +14,11 @@ import { withRuleFile } from '../../run/specification/rule-file.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { settingAt } from '../../run/specification/unset-keys.ts'
 import { YamlSource } from '../../run/specification/yaml-source.ts'
-import { costToTarget, LOSS, measuredScore, OTHER_MEASURES } from '../score.ts'
+import { isColumn } from '../report/csv.ts'
+import { costToTarget, LOSS, measuredScore, OTHER_MEASURES, plainScore, sitesOf } from '../score.ts'
+import { ALL_EVALUATED } from '../simulation/sample-swarm.ts'
 import { type Recording, readRecording, recordingOf } from '../trace/recording.ts'
+import { besideRunError, divideOverrides } from './cell-overrides.ts'
 import { checkGraph } from './check-graph.ts'
 import { checkRun } from './check-run.ts'
 import {
@@ -27,6 +30,7 @@ import {
 } from './experiment-schema.ts'
 import { checkFedAvg } from './fedavg-settings.ts'
 import { candidatesOf, combinations, type Layer, placeOf, topLevel } from './layers.ts'
+import { checkPeerNames, withPeerNames } from './peer-names.ts'
 import { type ReadTarget, readTarget } from './read-target.ts'
 import type { RelativeLinks } from './relative-links.ts'
 import { type ScoringSize, sharedScoringSize } from './scoring-size.ts'
@@ -39,6 +43,10 @@ export interface Settings extends Omit<z.output<typeof settingsSchema>, 'run' | 
   scoring?: ScoringSize
   compute: z.output<typeof computeTimeSchema>
   links: z.output<typeof linksSchema> | RelativeLinks
+  /** Whether the experiment states `compute`, which real processes follow only then. */
+  slowsSteps?: true
+  /** Whether every sample of a large swarm scores all sites, because the measure is about them. */
+  scoresAllSites?: true
   program?: Program
   /** Where the file of `averaging.module` is. `run` has its hash. */
   rule?: string
@@ -81,30 +89,32 @@ export interface Experiment extends Omit<ExperimentDefinition, 'seeds' | 'arms' 
 interface ParseExperimentInit {
   /** Finds the recorded runs that the experiment names. @default there are none */
   recordings?: FindRecording
-  /** Settings of the run, with priority over those of every arm. @default none */
+  /** Settings of the run or beside it, with priority over those of every arm. @default none */
   overrides?: readonly Override[]
+  /** The folder in which the `command` runs, and which the paths of rules and recorded runs start from. @default that of `path` */
+  folder?: string | undefined
 }
 
 /**
- * Reads an experiment with the recorded runs that it names, whose paths are relative to the experiment's file.
- * @param overrides settings of the run, with priority over those of every arm
+ * Reads an experiment with the recorded runs that it names.
  * @throws MurmurError as `parseExperiment` and `readRecording`
  */
 export async function readExperiment(
   text: string,
   path: string,
-  overrides: readonly Override[] = [],
+  init: Omit<ParseExperimentInit, 'recordings'> = {},
 ): Promise<Experiment> {
+  const { folder = dirname(path) } = init
   const named = new Map<string, Recording | undefined>()
   const placeholder = recordingOf([{ peer: '', began: 0, steps: [1], exchanges: [] }])
   const findNames = (trace: string) => {
     named.set(trace, undefined)
     return placeholder
   }
-  const experiment = parseExperiment(text, path, { recordings: findNames, overrides })
+  const experiment = parseExperiment(text, path, { ...init, recordings: findNames })
   if (named.size === 0) return experiment
-  for (const trace of named.keys()) named.set(trace, await readRecording(resolve(dirname(path), expandHome(trace))))
-  return parseExperiment(text, path, { recordings: trace => named.get(trace)!, overrides })
+  for (const trace of named.keys()) named.set(trace, await readRecording(resolve(folder, expandHome(trace))))
+  return parseExperiment(text, path, { ...init, recordings: trace => named.get(trace)! })
 }
 
 /**
@@ -116,7 +126,7 @@ export async function readExperiment(
 export function parseExperiment(
   text: string,
   path: string,
-  { recordings = noRecording, overrides = [] }: ParseExperimentInit = {},
+  { recordings = noRecording, overrides = [], folder = dirname(path) }: ParseExperimentInit = {},
 ): Experiment {
   const source = new YamlSource(text, path, MAXIMUM_BYTES)
   const value = migrateExperiment(source.value())
@@ -128,7 +138,9 @@ export function parseExperiment(
   const target = readTarget(definition)
   if ('problem' in target) throw source.problem([target.problem])
   const { seeds, arms, command, baseline = arms[0]!.name } = definition
-  const program = command === undefined ? undefined : { command, folder: resolve(dirname(path)) }
+  const program = command === undefined ? undefined : { command, folder: resolve(folder) }
+  const divided = divideOverrides(overrides)
+  const judgesSites = sitesOf(measuredScore(definition)) !== undefined
   /** The kinds of data for which some cell sets `evaluation.batches`. */
   const sized = new Set<string>()
   const treatments = arms.flatMap((arm, index) =>
@@ -144,13 +156,16 @@ export function parseExperiment(
           { place: ['arms', index], changes: own },
           candidate,
         ]
-        const whole = all.map(({ changes }) => changes).reduce<unknown>(merged, {})
-        const forArm = overrides.map(override => ({ ...override, from: `${override.from} for arm ${arm.name}` }))
+        const whole = [...all, ...divided.beside].map(({ changes }) => withPeerNames(changes))
+        const forArm = divided.run.map(override => ({ ...override, from: `${override.from} for arm ${arm.name}` }))
         const checked = checkSettings(whole, { recordings, overrides: forArm, program })
-        if ('problems' in checked)
-          throw source.problem(checked.problems.map(found => ({ ...found, path: placeOf(found.path, all) })))
+        if ('problems' in checked) {
+          const placed = checked.problems.map(found => ({ ...found, path: placeOf(found.path, all) }))
+          throw besideRunError(checked.problems, divided, arm.name) ?? source.problem(placed)
+        }
+        if (judgesSites && checked.settings.peers > ALL_EVALUATED) checked.settings.scoresAllSites = true
         if (checked.setsBatches) sized.add(checked.settings.run.data.kind)
-        return withRule(checked.settings, dirname(path))
+        return withRule(checked.settings, folder)
       }),
     })),
   )
@@ -204,14 +219,19 @@ function withSharedScoring(treatments: readonly Treatment[], sized: ReadonlySet<
 
 type Checked = { settings: Settings; setsBatches: boolean } | { problems: Problem[] }
 
-interface CheckInit extends Required<ParseExperimentInit> {
+interface CheckInit extends Required<Omit<ParseExperimentInit, 'folder'>> {
   program: Omit<Program, 'settings'> | undefined
 }
+
+/** The defaults of which a file or an override may change single keys. */
+const FIRST_LAYER: Changes = { compute: { base: 100 }, links: { kind: 'wan' } }
 
 /** These settings of an experiment are easily taken for settings of its run. */
 const BESIDE_RUN = ['peers', 'compute', 'links', 'churn', 'faults', 'attack', 'mixing', 'fedavg', 'test']
 
-function checkSettings(whole: unknown, { recordings, overrides, program }: CheckInit): Checked {
+/** @param layers the changes of a cell's settings, of which later ones have priority */
+function checkSettings(layers: readonly Changes[], { recordings, overrides, program }: CheckInit): Checked {
+  const whole = layers.reduce<unknown>(merged, FIRST_LAYER)
   const given = Object.fromEntries(Object.entries(whole as object).filter(([, value]) => value !== undefined))
   const parsed = settingsSchema.safeParse(given)
   if (!parsed.success) return { problems: problemsIn(settingsSchema, given, parsed.error) }
@@ -226,16 +246,16 @@ function checkSettings(whole: unknown, { recordings, overrides, program }: Check
   if (settings.environment && !program)
     return { problems: [wrongValue(['environment'], settings.environment, 'left out without a `command`')] }
   const stated = overridden(withImpliedAlgorithm(writtenRun, overrides), overrides) as Program['settings']
-  const unused =
-    program && ['compute', 'churn', 'faults', 'attack', 'privacy', 'mixing', 'fedavg', 'test'].find(key => given[key])
+  const unused = program && ['faults', 'attack', 'privacy', 'mixing', 'fedavg', 'test'].find(key => given[key])
   if (unused)
     return { problems: [wrongValue([unused], given[unused], 'left out with a `command`, which runs real processes')] }
+  const slowsSteps = layers.some(layer => layer.compute)
   if (program && links.kind === 'relative' && links.stepMs === undefined)
     return {
       problems: [wrongValue(['links', 'stepMs'], undefined, 'the milliseconds that a step of the `command` takes')],
     }
-  const ofMixing = checkGraph(settings, 'mixing', settings.peers)
-  if (ofMixing.length > 0) return { problems: ofMixing }
+  const ofPeers = [...checkGraph(settings, 'mixing', settings.peers), ...checkPeerNames(parsed.data)]
+  if (ofPeers.length > 0) return { problems: ofPeers }
   const run = checkRun(stated, program || settings.mixing ? undefined : settings.peers)
   const problems = 'problems' in run ? run.problems : checkGraph(run.specification, 'averaging', settings.peers)
   if ('specification' in run && problems.length === 0) {
@@ -251,6 +271,7 @@ function checkSettings(whole: unknown, { recordings, overrides, program }: Check
         ...settings,
         ...(test && { test: [test].flat() }),
         ...replayed,
+        ...(slowsSteps && { slowsSteps }),
         run: run.specification,
         ...(program && { program: { ...program, settings: stated } }),
       },
@@ -272,6 +293,12 @@ function contradiction(definition: ExperimentDefinition): Problem | undefined {
   if (twice >= 0) return wrongValue(['arms', twice, 'name'], names[twice], 'a name that no other arm has')
   if (baseline !== undefined && !names.includes(baseline))
     return wrongValue(['baseline'], baseline, `one of the arms, ${names.join(', ')}`)
+  const column = Object.keys(conditions).find(isColumn)
+  if (column !== undefined) {
+    const expected = 'a name that no column of the CSV files has'
+    const message = `Expected each name in \`conditions\` to be ${expected}, got ${JSON.stringify(column)}`
+    return { path: ['conditions', column], atKey: true, value: column, expected, message }
+  }
   const foreign = across && unknownCondition(across, conditions)
   if (foreign) return foreign
   const chosen = typeof seeds === 'number' ? [] : seeds
@@ -289,9 +316,10 @@ function contradiction(definition: ExperimentDefinition): Problem | undefined {
 
 /** Finds a mistyped measure. A metric may have any name, so nothing else is refused before a cell has run. */
 function unknownMeasure({ measure, better }: ExperimentDefinition): Problem | undefined {
-  const { name } = measuredScore({ measure })
-  if (/ to |equal\b|consensus|^loss at|[\n\t]/.test(name)) {
-    const score = '"loss" or a metric, alone or with "at equal tokens", "at equal time" or "at equal bytes"'
+  const { name } = plainScore(measuredScore({ measure }))
+  if (/ to |equal\b|consensus|^loss at|\b(mean|worst) (of )?(site|peer)|[\n\t]/.test(name)) {
+    const score =
+      '"loss" or a metric, optionally with "of the mean site" or "of the worst site", and then with "at equal tokens", "at equal time" or "at equal bytes"'
     return wrongValue(['measure'], measure, `${score}; or one of ${OTHER_MEASURES.join(', ')}`)
   }
   return better && name === LOSS.name

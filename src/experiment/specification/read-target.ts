@@ -1,5 +1,5 @@
 import { type Problem, wrongValue } from '../../core/settings/problems.ts'
-import { costToTarget, LOSS, measuredScore } from '../score.ts'
+import { costToTarget, LOSS, measuredScore, plainScore } from '../score.ts'
 import type { ExperimentDefinition } from './experiment-schema.ts'
 
 export interface ReadTarget {
@@ -19,14 +19,15 @@ export function readTarget({ target, measure = 'loss', command }: Written): Read
   const isCost = costToTarget(measure) !== undefined
   if (target === undefined) return isCost ? refused(`a number, as the measure is "${measure}"`) : {}
   const { name: measured } = measuredScore({ measure })
-  const mayBeLoss = measured !== LOSS.name && !isCost
+  const { name: plain } = plainScore({ name: measured })
+  const mayBeLoss = plain !== LOSS.name && !isCost
   // A script's scores may have any range, such as percentages.
-  const isLoss = mayBeLoss && measured === 'accuracy' && !command && typeof target === 'number' && isLikeLoss(target)
-  const entries = Object.entries(typeof target === 'number' ? { [isLoss ? LOSS.name : measured]: target } : target)
+  const isLoss = mayBeLoss && plain === 'accuracy' && !command && typeof target === 'number' && isLikeLoss(target)
+  const entries = Object.entries(typeof target === 'number' ? { [isLoss ? LOSS.name : plain]: target } : target)
   const [[name, value] = ['', 0], second] = entries
-  const names = mayBeLoss ? [measured, LOSS.name] : [measured]
+  const names = mayBeLoss ? [plain, LOSS.name] : [plain]
   if (second || !names.includes(measuredScore({ measure: name }).name))
-    return refused(`a number, or one for ${names.join(' or ')}, as in {${measured}: 0.9}`)
+    return refused(`a number, or one for ${names.join(' or ')}, as in {${plain}: 0.9}`)
   if (!command && name === 'accuracy' && !(value > 0 && value <= 1))
     return refused('an accuracy above 0 and at most 1, as `measure` names that metric')
   if (!command && name === LOSS.name && !(value > 0 && value <= 100)) return refused('a loss above 0 and at most 100')

@@ -1,8 +1,8 @@
 import test from 'ava'
-import { loadExperiment } from '../../../src/cli/experiment/shipped.ts'
 import { byteTokenizer } from '../../../src/compute/data/byte-tokenizer.ts'
 import { expertLayout, layoutHosted, layoutPath, trunkLength } from '../../../src/core/expert-layout.ts'
 import { layoutParameters, type TensorSpec } from '../../../src/core/layout.ts'
+import { loadExperiment } from '../../../src/experiment/specification/load-experiment.ts'
 import { shardDigest } from '../../../src/peer/transfer/state-protocol.ts'
 import { textModelOf } from '../../../src/run/checkpoint/checkpoint-model.ts'
 

@@ -1,14 +1,14 @@
 import { mkdtemp, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
-import { loadExperiment, shippedExperiments } from '../../../src/cli/experiment/shipped.ts'
 import { runCell } from '../../../src/experiment/cells/run-cell.ts'
 import { partitionOf } from '../../../src/experiment/cells/site-data.ts'
+import { computeExperiment } from '../../../src/experiment/compute-experiment.ts'
 import { withoutLocalPaths } from '../../../src/experiment/report/local-paths.ts'
 import { renderReport, renderSummary } from '../../../src/experiment/report/write-report.ts'
-import { runExperiment } from '../../../src/experiment/run-experiment.ts'
 import { LOSS } from '../../../src/experiment/score.ts'
 import { type Experiment, parseExperiment } from '../../../src/experiment/specification/experiment.ts'
+import { loadExperiment, shippedExperiments } from '../../../src/experiment/specification/load-experiment.ts'
 import { chooseCandidate } from '../../../src/experiment/tuning.ts'
 import { parseSpecification } from '../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../src/run/specification/resolve-defaults.ts'
@@ -25,7 +25,7 @@ const runOf = (keys: object) => experimentOf(keys).treatments[0]!.candidates[0]!
 
 async function run(experiment: Experiment, directory: string, murmur = 'test') {
   let computed = 0
-  const { records } = await runExperiment(experiment, {
+  const { records } = await computeExperiment(experiment, {
     directory,
     parallel: 1,
     versions: { murmur },
@@ -100,7 +100,7 @@ test('a report has what each site held, its score before the final mean, and the
     timeToTarget: String(samples.find(({ metrics }) => metrics!.accuracy! >= 0.25)!.time),
     lossOfWorstPeer: String(beforeFinalMean!.lossOfWorstPeer),
   })
-  t.is((await read('sites.csv')).match(/before final mean/g)?.length, 2)
+  t.is((await read('sites.csv')).match(/after final mean/g)?.length, 2)
   const page = await read('report.html')
   for (const words of [
     'a reached the target accuracy after',

@@ -147,6 +147,10 @@ test('an unfinished experiment says how much of it the answer rests on', t => {
     say({ sync: slow, gossip: clear }, { seeds: [0, 1, 2, 3] }),
     /^After 6 of 8 cells: gossip has the lowest loss/,
   )
+  t.regex(
+    say({ sync: { losses: [2] }, gossip: { losses: [1] } }, { arms: ['sync', 'gossip', 'other'] }),
+    /^After 2 of 3 cells: gossip .* \(one seed, so it may be chance\)\.$/,
+  )
 })
 
 test('under several conditions it answers each in turn', t => {
@@ -154,10 +158,12 @@ test('under several conditions it answers each in turn', t => {
   const arms = { sync: [under('0%', slow), under('30%', slow)], gossip: [under('0%', near), under('30%', clear)] }
   t.is(
     say(arms),
-    'With 0% downtime, no difference in loss at equal tokens could be shown between gossip and sync: −0.003 nats [−0.104, 0.097]. With 30% downtime, gossip has the lowest loss at equal tokens: 0.49 nats [0.46, 0.52] below sync (3 seeds).',
+    '0% downtime: no difference in loss at equal tokens could be shown between gossip and sync: −0.003 nats [−0.104, 0.097] (3 seeds).\n30% downtime: gossip has the lowest loss at equal tokens: 0.49 nats [0.46, 0.52] below sync (3 seeds).',
   )
   const three = { sync: [...arms.sync, under('10%', slow)], gossip: [...arms.gossip, under('10%', clear)] }
-  t.deepEqual(say(three).match(/With \d+%/g), ['With 0%', 'With 10%', 'With 30%'])
+  t.deepEqual(say(three).match(/^\d+%/gm), ['0%', '10%', '30%'])
+  const named = ['equal peers', 'straggler'].map(label => ({ ...slow, conditions: { case: label } }))
+  t.regex(say({ sync: named }), /^Case “equal peers”: sync .*\nCase “straggler”: sync /)
   t.is(
     say(arms, { across: { downtime: ['0%', '30%'] } }),
     'With 30% downtime instead of 0%, the loss at equal tokens changes for gossip (−0.49 nats [−0.58, −0.40]); no change could be shown for sync (0.0 nats [0.0, 0.0]) (3 seeds).',

@@ -219,7 +219,7 @@ test('every sample is a row of records.csv, and cells.json holds everything', t 
   )
   t.is(
     titles,
-    'experiment,arm,seed,churn,data,peers,status,reason,sample,tokens,time,bytes,lossMean,lossOfPeersMean,lossOfWorstPeer,consensusDistance,relativeConsensusDistance,largestPairDistance,smallestPairCosine,rounds',
+    'experiment,arm,seed,churn,data,peers,status,reason,sample,tokens,time,bytes,lossMean,lossOfPeersMean,lossOfWorstPeer,consensusDistance,relativeConsensusDistance,largestPairDistance,smallestPairCosine,rounds,trainingLoss',
   )
   t.deepEqual(JSON.parse(files.get('cells.json')!), JSON.parse(JSON.stringify(whole.records)))
   t.is(files.get('summary.csv')!.trimEnd().split('\n').length, 1 + syntheticArms.length)

@@ -149,6 +149,14 @@ const wrong: Record<string, [change: (text: string) => string, message: RegExp]>
     text => text.replace('- name: a', '- name: a\n    candidates: [{}, { peers: 3 }]'),
     /Expected `arms\[1\]\.candidates` to be 2, as many as the first arm has/,
   ],
+  'a speed for a peer that some cell lacks': [
+    text => text.replace('peers: 4', 'compute: { speeds: { peer-0003: 0.1 } }'),
+    /^small\.yaml:6:22: Expected each name in `compute\.speeds` to be a site's number from 0 to 1, .*got "peer-0003"$/,
+  ],
+  'a measure of sites in other words': [
+    text => text.replace('seeds: 2', 'measure: worst site accuracy'),
+    /Expected `measure` to be .*"of the worst site"/,
+  ],
   'no YAML': [() => 'name: [', /^small\.yaml:1:\d+: Not YAML/],
 }
 
@@ -227,6 +235,25 @@ test('a setting that an arm cannot have is refused in one line that names both',
     code: 'USAGE',
     message: /^--set .* for arm a: it measures how a topology mixes/,
   })
+})
+
+test('overrides reach the peers, the links and the speeds, whatever their order', t => {
+  const parsed = (...texts: string[]) => {
+    const overrides = texts.map(text => ({ key: text.split('=')[0]!, value: text.split('=')[1]!, from: text }))
+    return parseExperiment(`${SMALL}compute: { speeds: { peer-0001: 0.5 } }`, 'small.yaml', { overrides })
+  }
+  const { treatments } = parsed(
+    'links.latency=7',
+    'links.kind=uniform',
+    'peers=6',
+    'compute.speeds.1=0.1',
+    'churn=null',
+  )
+  for (const { candidates } of treatments) {
+    const compute = { base: 100, speeds: { 'peer-0001': 0.1 } }
+    t.like(candidates[0], { peers: 6, links: { kind: 'uniform', latency: 7 }, compute, churn: null })
+  }
+  t.throws(() => parsed('compute.speeds.9=0.1'), { message: /^compute\.speeds\.9=0\.1 for arm a: .*"peer-0009"$/ })
 })
 
 test('selects arms', t => {

@@ -1,34 +1,30 @@
-import { rm, writeFile } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expertsOf } from '../../compute/models/registry.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { makeDirectory, storageError } from '../../core/storage.ts'
-import type { CellRunInit, CellRunner } from '../../experiment/cells/cell-runner.ts'
-import { type CellOutcome, failedOutcome } from '../../experiment/cells/outcome.ts'
-import { type CellInit, requirePossible } from '../../experiment/cells/run-cell.ts'
-import { realOutcome } from '../../experiment/real/real-outcome.ts'
-import type { Experiment, Settings } from '../../experiment/specification/experiment.ts'
 import { listCheckpoints } from '../../run/checkpoint/checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { dataFiles } from '../../run/specification/data-files.ts'
 import { runId } from '../../run/specification/run-id.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
-import { storedYaml } from '../../run/specification/stored-yaml.ts'
-import { Swarm } from '../swarm/swarm.ts'
+import type { CellRunInit, CellRunner } from '../cells/cell-runner.ts'
+import { type CellOutcome, failedOutcome } from '../cells/outcome.ts'
+import { type CellInit, requirePossible } from '../cells/run-cell.ts'
+import { workOf } from '../duration.ts'
+import { Swarm } from '../processes/swarm.ts'
+import type { Experiment, Settings } from '../specification/experiment.ts'
+import { LONGEST_TIMER_MS, RealChurn } from './real-churn.ts'
+import { realOutcome } from './real-outcome.ts'
+import { writeRealRun } from './real-run.ts'
 
 /** Limit of processes on one machine. */
 const MOST_PEERS = 64
-/** Maximum of `checkpoint.keep`. */
-const MOST_CHECKPOINTS = 1000
-/** Longest delay of a timer, in milliseconds. */
-const MOST_MS = 2 ** 31 - 1
 
 /**
  * Checks, before the first cell starts, that every cell can run with real processes.
  * @throws MurmurError `USAGE` for settings that only the simulator supports
  */
-export function requireReal({ treatments }: Pick<Experiment, 'treatments'>): void {
+export function requireReal({ treatments, fidelity }: Pick<Experiment, 'treatments' | 'fidelity'>): void {
   for (const { arm, candidates } of treatments) {
     for (const { mixing, churn, faults, attack, privacy, fedavg, peers, run } of candidates) {
       const refuse = (message: string): never => {
@@ -37,12 +33,12 @@ export function requireReal({ treatments }: Pick<Experiment, 'treatments'>): voi
       if (mixing) refuse('an arm with `mixing` runs in virtual time only; remove --real, or skip this arm')
       if (fedavg) refuse('the server of `fedavg` exists in virtual time only; remove --real, or skip this arm')
       if (attack) refuse('real processes do not support `attack`; remove it, or --real')
-      if (churn) refuse('real processes do not support `churn`; remove it, or --real')
+      if (churn && fidelity) refuse('`fidelity` replays speeds and links, but no failures; remove `churn`')
       if (faults) refuse('`faults` happen in virtual time only; use murmur chaos for real processes')
       if (privacy) refuse('private training is compared in virtual time only; remove --real')
       if (expertsOf(run.model) !== undefined) refuse('experts are compared in virtual time only; remove --real')
-      if (run.tokens !== undefined)
-        refuse('--real needs `steps` in place of `run.tokens`: its samples are taken by steps')
+      if (run.tokens !== undefined && fidelity)
+        refuse('`fidelity` replays each peer’s `steps`: set them in place of `run.tokens`')
       if (peers > MOST_PEERS) refuse(`Expected at most ${MOST_PEERS} \`peers\` with --real, got ${peers}`)
     }
   }
@@ -86,20 +82,21 @@ class RealCells implements CellRunner {
     { signal, directory, onProgress }: CellRunInit,
   ): Promise<{ outcome: CellOutcome; wallSeconds: number }> {
     const begun = this.#clock.now()
-    const specification = specificationOf(settings, cell)
-    const { steps: stepsOfPeer = 0 } = specification
-    const specificationPath = await newRun(directory, specification)
+    const { specification, specificationPath, stepTimes } = await writeRealRun(directory, settings, cell)
     const { peers } = settings
     // A failed peer ends the cell, and with it the other peers.
     const over = new AbortController()
     const failures: string[] = []
+    const ending = AbortSignal.any([signal, over.signal])
+    const churn = new RealChurn(this.#clock, settings, cell, ending)
     let steps = 0
     const swarm = new Swarm(
       {
         clock: this.#clock,
+        lives: churn,
         sink: {
           write: ({ type }) => {
-            if (type === 'step') onProgress(Math.min(1, ++steps / (peers * stepsOfPeer)))
+            if (type === 'step') onProgress(Math.min(1, ++steps / workOf(settings)))
           },
         },
         onFailure: (name, why) => {
@@ -114,19 +111,20 @@ class RealCells implements CellRunner {
         peers,
         finalMean: false, // the last sample is of the peers' own parameters, as in virtual time
         rule: settings.rule,
+        companions: stepTimes.map(slowStepsOf),
         data: dataFiles(specification),
         partitions: specification.data.partitions,
         ...(settings.links.kind === 'regions' && { regions: settings.links.regions }),
       },
     )
-    this.#clock.sleep(Math.min(MOST_MS, cell.timeLimit * 1000), over.signal).then(
+    this.#clock.sleep(Math.min(LONGEST_TIMER_MS, cell.timeLimit * 1000), over.signal).then(
       () => {
         failures.push(`The time limit of ${cell.timeLimit} s has passed`)
         over.abort()
       },
       () => {}, // the cell ended first
     )
-    const ends = await swarm.run(AbortSignal.any([signal, over.signal])).finally(() => over.abort())
+    const ends = await swarm.run(ending).finally(() => over.abort())
     signal.throwIfAborted()
     if (steps === 0)
       throw new MurmurError({ code: 'TRAINER_FAILED', message: failures[0] ?? 'No peer completed a step' })
@@ -138,6 +136,7 @@ class RealCells implements CellRunner {
       test,
       specification,
       directories,
+      isDown: churn.isDown,
       failure: failures[0],
       signal,
     })
@@ -152,22 +151,8 @@ async function removeOldCheckpoints(folder: string): Promise<void> {
   for (const { name } of older) await rm(join(folder, name), { force: true })
 }
 
-/** Returns a cell's run, which writes a checkpoint for every sample and retains them all until they are measured. */
-function specificationOf({ run }: Settings, { seed, samples }: CellInit): RunSpecification {
-  const { steps = 0 } = run
-  const every = Math.ceil(steps / Math.min(samples, MOST_CHECKPOINTS - 2))
-  return { ...run, seed, checkpoint: { every, keep: Math.min(MOST_CHECKPOINTS, Math.ceil(steps / every) + 2) } }
-}
-
-/** Deletes what an interrupted run of the cell has left. */
-async function newRun(directory: string, specification: RunSpecification): Promise<string> {
-  const path = join(directory, 'run.yaml')
-  try {
-    await rm(directory, { recursive: true, force: true })
-    await makeDirectory(directory)
-    await writeFile(path, storedYaml(specification)) // so that the peers add no default of a new run
-    return path
-  } catch (error) {
-    throw storageError('prepare the run in', directory, error)
-  }
+/** Returns the module that slows a peer down to the step times in this file. */
+function slowStepsOf(path: string): URL {
+  const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+  return new URL(`./slow-steps.${extension}?${new URLSearchParams({ times: path })}`, import.meta.url)
 }

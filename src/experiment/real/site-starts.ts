@@ -4,9 +4,9 @@ import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { makeRunFolder } from '../../core/run-folder.ts'
 import { failedTo, readIfPresent } from '../../core/storage.ts'
-import type { CellOutcome } from '../../experiment/cells/outcome.ts'
 import { loadIdentity, peerIdOf } from '../../network/libp2p/identity.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import type { CellOutcome } from '../cells/outcome.ts'
 
 /**
  * Gives the sites ascending peer ids. Topologies place peers by the order of their ids, so site n is then node n of the

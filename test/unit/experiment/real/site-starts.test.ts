@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import test from 'ava'
-import { readStarts } from '../../../../src/cli/experiment/site-starts.ts'
+import { readStarts } from '../../../../src/experiment/real/site-starts.ts'
 import { folderWith } from '../../../support/data-files.ts'
 
 const start = JSON.stringify({ parameters: 3, checksum: 'ab', examples: 7 })

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { PassThrough } from 'node:stream'
 import test from 'ava'
 import { askInvitation } from '../../../src/cli/ask-invitation.ts'
-import { hideArguments } from '../../../src/cli/hidden-arguments.ts'
+import { hideArguments } from '../../../src/core/hidden-arguments.ts'
 
 const ARGS = ['serve', '--larger=/ip4/127.0.0.1/tcp/1#run.\nsecret', 'https://me:secret@localhost/v1', '#1']
 const SCRIPT = `

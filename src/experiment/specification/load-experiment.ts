@@ -1,11 +1,14 @@
 import { readdir } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { closest, distance } from 'fastest-levenshtein'
+import { stringify } from 'yaml'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { isWheel, requireEngine } from '../../core/distribution.ts'
-import { MurmurError } from '../../core/errors.ts'
-import { type Experiment, readExperiment } from '../../experiment/specification/experiment.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
+import { type Experiment, readExperiment } from './experiment.ts'
+import type { ExperimentFile } from './experiment-schema.ts'
 
 const FOLDER = fileURLToPath(new URL('../../../experiments/', import.meta.url))
 
@@ -17,11 +20,28 @@ export async function shippedExperiments(): Promise<string[]> {
 }
 
 /**
- * Reads a built-in experiment by name, or any other by its path.
- * @param overrides settings of the run, with priority over those of every arm
+ * Reads an experiment from an object, a built-in one by its name, or any other by its path.
+ * @param overrides settings with priority over those of every arm
  * @throws MurmurError `USAGE` if it does not exist, `SPECIFICATION_INVALID`
  */
-export async function loadExperiment(nameOrPath: string, overrides: readonly Override[] = []): Promise<Experiment> {
+export function loadExperiment(
+  source: ExperimentFile | string,
+  overrides: readonly Override[] = [],
+): Promise<Experiment> {
+  return typeof source === 'string' ? loadFile(source, overrides) : loadObject(source, overrides)
+}
+
+/** An object becomes the text that the report shows. Its author never saw that, so an error names no line of it. */
+async function loadObject(file: ExperimentFile, overrides: readonly Override[]): Promise<Experiment> {
+  const text = stringify(file, { aliasDuplicateObjects: false }) ?? ''
+  return await readExperiment(text, 'experiment', { overrides }).catch((error: unknown) => {
+    if (!isErrorCode(error, 'SPECIFICATION_INVALID')) throw error
+    const { path: _, line: __, column: ___, ...details } = error.details
+    throw new MurmurError({ code: error.code, message: error.message.replace(/^experiment:\d+:\d+: /, ''), details })
+  })
+}
+
+async function loadFile(nameOrPath: string, overrides: readonly Override[]): Promise<Experiment> {
   const names = await shippedExperiments()
   const path = names.includes(nameOrPath) ? `${FOLDER}${nameOrPath}.yaml` : nameOrPath
   const text = await readEditedFile(path).catch((cause: NodeJS.ErrnoException) => {
@@ -36,7 +56,10 @@ export async function loadExperiment(nameOrPath: string, overrides: readonly Ove
       cause,
     })
   })
-  return await readExperiment(text, path === nameOrPath ? path : `${nameOrPath}.yaml`, overrides)
+  return await readExperiment(text, path === nameOrPath ? path : `${nameOrPath}.yaml`, {
+    overrides,
+    folder: dirname(path),
+  })
 }
 
 /** Suggests a name that differs in at most two fifths of the letters, as is done for keys of a specification. */

@@ -1,36 +1,36 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { findDocuments } from '../../compute/data/find-documents.ts'
-import { MurmurError } from '../../core/errors.ts'
-import { expandHome } from '../../core/expand-home.ts'
-import { usesDrawnDigits } from '../../experiment/simulation/drawn-digits.ts'
-import type { Experiment, Treatment } from '../../experiment/specification/experiment.ts'
-import type { RunOrigin } from '../../run/model-files/own-models.ts'
-import { identifyFiles } from '../../run/opening/identify-files.ts'
-import { locateFile, locateFiles } from '../../run/specification/locate-files.ts'
-import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
-import { withoutChoices } from '../../run/specification/unset-keys.ts'
-import type { CommandContext } from '../command.ts'
-import { fetchModels } from '../fetch-models.ts'
+import { findDocuments } from '../compute/data/find-documents.ts'
+import { MurmurError } from '../core/errors.ts'
+import { expandHome } from '../core/expand-home.ts'
+import { identifyFiles } from '../run/opening/identify-files.ts'
+import type { FetchInit } from '../pretrained/model-progress.ts'
+import { fetchOwnModels, type RunOrigin } from '../run/model-files/own-models.ts'
+import { locateFile, locateFiles } from '../run/specification/locate-files.ts'
+import { resolveDefaults } from '../run/specification/resolve-defaults.ts'
+import type { RunSpecification } from '../run/specification/schema.ts'
+import { withoutChoices } from '../run/specification/unset-keys.ts'
+import { usesDrawnDigits } from './simulation/drawn-digits.ts'
+import type { Experiment, Treatment } from './specification/experiment.ts'
+
+export interface IdentifyInit extends FetchInit {
+  /** Hears where a file with a relative path was found. */
+  onNote?: ((text: string) => void) | undefined
+}
 
 /**
  * The experiment with the hashes of the files that its runs name, so that a cell is computed again when one of them changes.
  * @throws MurmurError see `identifyFiles`
  */
-export async function identifyRuns(
-  experiment: Experiment,
-  context: CommandContext,
-  origin: RunOrigin,
-): Promise<Experiment> {
+export async function identifyRuns(experiment: Experiment, origin: RunOrigin, init: IdentifyInit): Promise<Experiment> {
   const said = new Set<string>()
   const once =
-    (how: 'line' | 'warn') =>
+    (say: IdentifyInit['onNote']) =>
     (text: string): void => {
-      if (!said.has(text)) context.output[how](text)
+      if (!said.has(text)) say?.(text)
       said.add(text)
     }
-  const report = { line: once('line'), warn: once('warn') }
+  const report = { line: once(init.onNote), warn: once(init.onWarning) }
   const treatments: Treatment[] = []
   for (const treatment of experiment.treatments) {
     const candidates: Treatment['candidates'][number][] = []
@@ -41,8 +41,8 @@ export async function identifyRuns(
         candidates.push({ ...settings, test, run: withoutChoices(settings.run) })
         continue
       }
-      const fetched = await fetchModels(context, locateFiles(settings.run, origin, report), {})
-      const run = await identifyFiles(fetched, '.', context.signal)
+      const fetched = await fetchOwnModels(locateFiles(settings.run, origin, report), {}, init)
+      const run = await identifyFiles(fetched, '.', init.signal)
       // The data may have given the run `sites`, on which further defaults depend.
       candidates.push({ ...settings, test, run: withoutChoices(resolveDefaults(run, { start: {} })) })
     }

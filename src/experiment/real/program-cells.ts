@@ -3,26 +3,30 @@ import { open, readFile, rm } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
+import { isLocked, lockHolder } from '../../core/file-lock.ts'
 import { random } from '../../core/random.ts'
 import { failedTo, makeDirectory } from '../../core/storage.ts'
-import type { CellRunInit, CellRunner } from '../../experiment/cells/cell-runner.ts'
-import { slowestLink } from '../../experiment/cells/cell-totals.ts'
-import type { CellOutcome } from '../../experiment/cells/outcome.ts'
-import { type CellInit, requirePossible } from '../../experiment/cells/run-cell.ts'
-import { programOutcome } from '../../experiment/real/program-outcome.ts'
-import { eventsOf } from '../../experiment/real/swarm-history.ts'
-import type { Experiment, Settings } from '../../experiment/specification/experiment.ts'
-import { absoluteLinks } from '../../experiment/specification/relative-links.ts'
 import { createLinks, type Links } from '../../network/simulation/links.ts'
 import { externalSpecification } from '../../peer/external/external-specification.ts'
 import { runningPeer, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { parseEvent } from '../../run/records/read-events.ts'
-import type { SitePlace } from '../bridge/experiment-site.ts'
-import { freePort } from '../chaos/free-port.ts'
-import { MURMUR } from '../swarm/child.ts'
+import type { CellRunInit, CellRunner } from '../cells/cell-runner.ts'
+import { slowestLink } from '../cells/cell-totals.ts'
+import type { CellOutcome } from '../cells/outcome.ts'
+import { type CellInit, requirePossible } from '../cells/run-cell.ts'
+import { MURMUR } from '../processes/child.ts'
+import { freePort } from '../processes/free-port.ts'
+import type { Life } from '../processes/lives.ts'
+import type { Experiment, Settings } from '../specification/experiment.ts'
+import { absoluteLinks } from '../specification/relative-links.ts'
+import { programOutcome } from './program-outcome.ts'
+import { type IsDown, RealChurn } from './real-churn.ts'
+import type { SitePlace } from './site-place.ts'
 import { runSite } from './site-process.ts'
 import { orderIdentities, readStarts } from './site-starts.ts'
 import { SlowLinks } from './slow-links.ts'
+import { drawStepTimes, writeStepTimes } from './step-times.ts'
+import { eventsOf } from './swarm-history.ts'
 
 const MOST_SITES = 64
 const POLL_MS = 500
@@ -91,36 +95,61 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
   )
   const directories = places.map(place => place.directory)
   await orderIdentities(directories)
-  const failure = await runSites(clock, places, { settings, cell, onSize }, init)
+  const stepTimes = await writeStepTimes(directory, drawStepTimes(settings, cell.seed))
+  const { failure, isDown } = await runSites(clock, places, { settings, cell, stepTimes, onSize }, init)
   await rm(callers, { recursive: true, force: true })
   const { signal } = init
   signal.throwIfAborted()
   const logs = places.map(place => runPaths(place.directory).events)
-  const outcome = await programOutcome({ ...cell, logs, failure, signal, bandwidth: slowestLink(modelled(), names) })
+  const outcome = await programOutcome({
+    ...cell,
+    logs,
+    failure,
+    isDown,
+    signal,
+    bandwidth: slowestLink(modelled(), names),
+  })
   // A script that fails before it trains would do so in every cell.
   if (failure && !outcome.samples.at(-1)?.steps) throw new MurmurError({ code: 'TRAINER_FAILED', message: failure })
   return { ...outcome, ...(await readStarts(directories)) }
 }
 
-/** Starts the first site, and the others once it invites them. Returns the first failure, which ends them all. */
+interface SitesInit {
+  settings: Settings
+  cell: CellInit
+  /** Each site's file of step times, if steps are slowed. */
+  stepTimes: readonly string[]
+  onSize(parameters: number): void
+}
+
+/** Starts the first site, and the others once it invites them. The first failure ends them all. */
 async function runSites(
   clock: Clock,
   places: readonly SitePlace[],
-  { settings, cell, onSize }: { settings: Settings; cell: CellInit; onSize(parameters: number): void },
+  { settings, cell, stepTimes, onSize }: SitesInit,
   { signal, onProgress }: CellRunInit,
-): Promise<string | undefined> {
+): Promise<{ failure: string | undefined; isDown: IsDown }> {
   const failed = new AbortController()
   const over = AbortSignal.any([signal, failed.signal])
   setMaxListeners(0, over)
+  const churn = new RealChurn(clock, settings, cell, over)
   let ended = 0
   const start = async (place: SitePlace, invitation?: string): Promise<void> => {
-    const own = {
-      MURMUR_SITE: String(places.indexOf(place)),
-      MURMUR_INVITATION: invitation,
-      MURMUR_EXPERIMENT: JSON.stringify({ ...place, rule: settings.rule }),
-    }
+    const site = places.indexOf(place)
     const log = `${place.directory}.log`
-    const why = await runSite(settings.program!, { env: { ...environmentOf(settings, cell), ...own }, log }, over)
+    const why = await churn.live(site, async life => {
+      const env = {
+        ...environmentOf(settings, cell),
+        MURMUR_SITE: String(site),
+        MURMUR_INVITATION: invitation,
+        MURMUR_EXPERIMENT: JSON.stringify({ ...place, ...(life.isRestart && { waitFor: 1 }), rule: settings.rule }),
+        MURMUR_STEP_TIMES: stepTimes[site],
+      }
+      using _watch = settings.churn && watchLife(place, life, clock.date())
+      const why = await runSite(settings.program!, { env, log, killed: life.killed }, over)
+      if (life.killed.aborted) await killPeer(place)
+      return why
+    })
     const hasJoined = (await latestStep(place)) !== undefined
     if (why || !hasJoined)
       failed.abort(`${place.name} ${why ?? 'ended without calling murmur_mesh.start'} (see ${log})`)
@@ -138,10 +167,29 @@ async function runSites(
       onSize(size)
       sites.push(...others.map(place => start(place, invitation)))
     }
-    step = (await latestStep(first)) || step
+    step = (await latestStep(first))?.step || step
     onProgress(Math.min(1, step / settings.run.steps!))
   }
-  return failed.signal.reason
+  return { failure: failed.signal.reason, isDown: churn.isDown }
+}
+
+/** Tells a life of its steps, of which a script leaves no other sign than its log. */
+function watchLife(place: SitePlace, life: Life, begun: number): Disposable {
+  return setInterval(async () => {
+    if (((await latestStep(place))?.time ?? 0) >= begun) life.onStep()
+  }, POLL_MS)
+}
+
+/** Kills the peer that a site's script has started in a process group of its own. In a crash, both would die. */
+async function killPeer({ directory }: SitePlace): Promise<void> {
+  const { lock } = runPaths(directory)
+  // The id in the lock of an earlier life may be another process's by now.
+  const pid = (await isLocked(lock)) && (await lockHolder(lock))
+  try {
+    if (pid) process.kill(pid, 'SIGKILL')
+  } catch {
+    // It has ended by itself.
+  }
 }
 
 function environmentOf(settings: Settings, { seed, samples }: CellInit): NodeJS.ProcessEnv {
@@ -173,8 +221,8 @@ async function modelSize({ directory }: SitePlace): Promise<number | undefined> 
   return undefined
 }
 
-/** Returns a site's latest step: 0 if the end of its log has none, and undefined if there is no log. */
-async function latestStep({ directory }: SitePlace): Promise<number | undefined> {
+/** Returns a site's latest step: step 0 if the end of its log has none, and undefined if there is no log. */
+async function latestStep({ directory }: SitePlace): Promise<{ step: number; time: number } | undefined> {
   // A site that is still starting has no log yet.
   await using file = await open(runPaths(directory).events).catch(() => undefined)
   if (!file) return undefined
@@ -184,7 +232,7 @@ async function latestStep({ directory }: SitePlace): Promise<number | undefined>
     .toString('utf8', 0, bytesRead)
     .split('\n')
     .map(line => parseEvent(line))
-  return events.findLast(event => event?.type === 'step')?.step ?? 0
+  return events.findLast(event => event?.type === 'step') ?? { step: 0, time: 0 }
 }
 
 const loopback = (port: number): string => `/ip4/127.0.0.1/tcp/${port}`

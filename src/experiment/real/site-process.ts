@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
 import { messageOf } from '../../core/errors.ts'
-import type { Program } from '../../experiment/specification/experiment.ts'
+import type { Program } from '../specification/experiment.ts'
 
 /** Milliseconds between SIGTERM and SIGKILL. */
 const GRACE_MS = 15_000
@@ -11,15 +11,16 @@ const TAIL = 400
 
 /**
  * Runs the command of one site, with its output in `log`. When the signal fires, stops it and all that it has started.
+ * @param killed ends it at once, as a crash would
  * @returns why it failed, if it did
  */
 export async function runSite(
   { command, folder }: Program,
-  { env, log }: { env: NodeJS.ProcessEnv; log: string },
+  { env, log, killed }: { env: NodeJS.ProcessEnv; log: string; killed: AbortSignal },
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const child = spawn(command, { shell: true, cwd: folder, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
-  const file = createWriteStream(log).on('error', () => {}) // the peer reports a full disk
+  const file = createWriteStream(log, { flags: 'a' }).on('error', () => {}) // the peer reports a full disk
   let tail = ''
   child.stdout.on('data', chunk => file.write(chunk))
   child.stderr.on('data', chunk => {
@@ -45,6 +46,7 @@ export async function runSite(
     timer = setTimeout(kill, GRACE_MS)
   }
   signal.addEventListener('abort', stop)
+  killed.addEventListener('abort', kill)
   child.once('exit', stop)
   process.setMaxListeners(process.getMaxListeners() + 1).once('exit', kill)
   try {
@@ -60,6 +62,7 @@ export async function runSite(
   } finally {
     clearTimeout(timer)
     signal.removeEventListener('abort', stop)
+    killed.removeEventListener('abort', kill)
     process.off('exit', kill).setMaxListeners(process.getMaxListeners() - 1)
     file.end()
   }
