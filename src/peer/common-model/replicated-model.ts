@@ -1,4 +1,4 @@
-import type { Delivery } from '../../core/delivery.ts'
+import { type Delivery, LONGEST_FLUSH_MS } from '../../core/delivery.ts'
 import type { LogCounts } from '../../core/log-counts.ts'
 import type { LongSource, LongVector } from '../../core/long-vector.ts'
 import { filling, hashLong, release, withHashes } from '../../core/long-vector.ts'
@@ -88,7 +88,9 @@ export class ReplicatedModel extends AveragedModel {
   }
 
   override candidateSource(otherSites: number): CandidateSource {
-    return this.#replica.isBehindTrainer ? super.candidateSource(otherSites) : { isOwn: false, copies: 0 }
+    const { isBehindTrainer, isInexact } = this.#replica
+    // No other site holds an inexact replica's values, so each would need a copy.
+    return isBehindTrainer ? super.candidateSource(otherSites) : { isOwn: false, copies: isInexact ? otherSites : 0 }
   }
 
   override async copyCandidate(into: LongVector, { logs }: Origin, signal: AbortSignal): Promise<Origin> {
@@ -169,7 +171,14 @@ export class ReplicatedModel extends AveragedModel {
     const ms = lingerMs(this.init)
     const expectsMean = this.init.finalMean !== false
     // Sites that are through sooner must not give this one up.
-    await replica.flush(signal, Math.max(ms, 1000 * this.init.specification.heartbeat.timeout) / 2)
+    const limitMs = Math.max(ms, 1000 * this.init.specification.heartbeat.timeout) / 2
+    const { pace, earlyEnd, waiting } = this.progress
+    await replica.flush(signal, limitMs, {
+      isUrgent: pace.mode === 'deadline' || earlyEnd.isOrdered === true,
+      onWait: progress =>
+        waiting.set({ reason: 'link', sites: [], limitMs: Math.min(limitMs, LONGEST_FLUSH_MS), ...progress }),
+    })
+    waiting.set(undefined)
     this.progress.deliveries.onFlushed()
     await this.#linger(actions, ms, signal)
     const sites = (): PeerId[] => (expectsMean ? member.finishedHosts() : [])
