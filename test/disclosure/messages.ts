@@ -13,7 +13,7 @@ export const FIELDS: Record<string, Classified> = {
       dropout continuing_subword_prefix unk_token byte_fallback ignore_merges added_tokens id content
       special normalized lstrip rstrip single_word`,
   },
-  'core/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest' },
+  'core/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest isInexact' },
   'core/model-version': {
     protocol: 'rollbacks position sites sites.steps sites.gap from to steps done work',
     decisions: 'reason sites.isLeftBehind',
@@ -68,7 +68,8 @@ export const FIELDS: Record<string, Classified> = {
     setup: 'index offset length blocks columns tensor start end chunks tensors matrices isAdapter statistics',
   },
   'exchange/sparse/protocol': {
-    protocol: 'from kept step isClosed author session count type run base log',
+    protocol: 'from kept step isClosed author session count type run base log published counts stream hasUpdate',
+    timing: 'slow takesMerged',
     model: 'digest',
   },
   'exchange/sparse/update': {
@@ -173,8 +174,8 @@ export const FIELDS: Record<string, Classified> = {
     setup: 'withheld privacy epsilon',
     size: 'examples delta',
     amount: 'weight',
-    timing: 'waitedMs limitMs density period limit limitedBy',
-    model: 'delivered isLow model hash',
+    timing: 'waitedMs limitMs density period limit limitedBy takesMerged',
+    model: 'delivered lateSteps isLow model hash',
     decisions: 'stoppedAt otherModel missing bestModel isOffered isStart',
     candidates: 'best finalLoss accuracy finalAccuracy noise',
     validation:
