@@ -1,11 +1,11 @@
 import type { Registry } from 'prom-client'
+import { version } from '../../core/version.ts'
 import { metricsPage } from '../../dashboard/metrics/metrics-page.ts'
 import { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
 import { Dashboard } from '../../dashboard/server/dashboard.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
 import { ownToken, remoteUrl } from '../access.ts'
 import type { CommandContext } from '../command.ts'
-import { version } from '../version.ts'
 
 export interface ServeOptions {
   /** The port to listen on. Undefined means the default port. */

@@ -38,7 +38,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Consensus distance', quantity(peer.consensusDistance)],
     ['Exchanges', exchanges.tried === 0 ? NONE : `${whole(exchanges.ok)} of ${whole(exchanges.tried)}`],
     ['Steps between exchanges', quantity(peer.exchangePeriod)],
-    ['Change delivered', percent(peer.delivery?.delivered)],
+    ['Steps until a change arrives', quantity(peer.delivery?.lateSteps)],
     ['Density of updates', densityWords(peer.delivery?.density ?? null)],
     ['Steps between updates', quantity(peer.delivery?.period)],
     ['Updates limited by', peer.delivery?.limitText ?? NONE],
