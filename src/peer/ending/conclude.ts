@@ -135,6 +135,9 @@ function ownAbsence(self: string, member: SwarmMember, init: ConcludeInit): Miss
   if (ending.isMean && ending.isEarly) return [{ ...site, reason: 'stopped-early' }]
   const reason = history.lackOf(self)
   if (reason) return [{ ...site, reason }]
+  // How long a model takes to learn a site's data again depends on link and algorithm, so the outcome decides.
+  const { before, after } = shareable(init.scores)
+  if (history.wasCutOff && before && after && after.loss > before.loss) return [{ ...site, reason: 'apart' }]
   return outcome.result?.missing.filter(({ peer }) => peer === self) ?? []
 }
 
