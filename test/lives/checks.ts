@@ -3,10 +3,11 @@ import { median } from '../../src/core/median.ts'
 import type { WarningReason } from '../../src/core/warnings.ts'
 import { savedProgress } from '../../src/run/checkpoint/saved-progress.ts'
 import { absences, endsBy, has, isCalm, secondsAway, steadyMajority } from './faults.ts'
-import { calmAt, type Fault, HEARTBEAT, LINGER, transferSeconds } from './life.ts'
+import { calmAt, type Fault, HEARTBEAT, LINGER, type Life, transferSeconds } from './life.ts'
 import { type Mark, weightIn } from './marking-loop.ts'
 import { damageOf, gainOf, lossOf } from './model.ts'
 import type { Check, Play } from './play.ts'
+import { boundOf } from './settings.ts'
 import { SPLIT_CHECKS } from './split-checks.ts'
 
 /** Steps of each site that may be on their way into the model at a fault. */
@@ -315,6 +316,11 @@ const CHECKS: Record<string, Check> = {
     }
   },
 
+  *'bounded staleness'(play) {
+    for (const { by, outcome, staleness } of play.all('exchange'))
+      if (outcome === 'ok' && staleness > boundOf(play.life)) yield `${by} applied an update ${staleness} steps late`
+  },
+
   *'bounded checkpoints'({ checkpoints, life }) {
     for (const [id, { progress }] of Object.entries(checkpoints)) {
       const text = JSON.stringify(progress)
@@ -326,10 +332,16 @@ const CHECKS: Record<string, Check> = {
   },
 }
 
+/** A tight bound refuses honest updates, so it promises nothing of the sites' shares. */
+const UNDER_TIGHT_BOUND = Object.fromEntries(['ends', 'bounded staleness'].map(name => [name, CHECKS[name]!]))
+
+const checksOf = (life: Life): Record<string, Check> =>
+  life.split ? SPLIT_CHECKS : boundOf(life) < UNDER_WAY ? UNDER_TIGHT_BOUND : CHECKS
+
 /** The first finding of each check that fails. */
 export const findingsOf = (play: Play): Record<string, string> =>
   Object.fromEntries(
-    Object.entries(play.life.split ? SPLIT_CHECKS : CHECKS).flatMap(([name, check]) =>
+    Object.entries(checksOf(play.life)).flatMap(([name, check]) =>
       [...check(play)].slice(0, 1).map(text => [name, text]),
     ),
   )

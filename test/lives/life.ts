@@ -67,7 +67,7 @@ export interface Life {
   /** Under gossip: `averaging.every`. @default 4 */
   every?: number | 'auto'
   /** Under gossip: `averaging.staleness`. */
-  staleness?: { policy: string } | undefined
+  staleness?: { policy: string; bound?: number } | undefined
   /** A site's date is wrong by so many seconds. That must change nothing, so no check takes it for a fault. */
   clockJump?: { site: string; at: number; to: number; by: number } | undefined
   /** Steps, or seconds under a deadline. The organizer ends a longer run some time after the last fault. */

@@ -24,6 +24,7 @@ import { type Checkpoint, Machine } from './machine.ts'
 import type { Mark } from './marking-loop.ts'
 import { ruin, tensorsOf } from './model.ts'
 import { Secrecy } from './secrecy.ts'
+import { boundOf } from './settings.ts'
 
 /** Yields what is wrong with a life that was played. */
 export type Check = (play: Play) => Iterable<string>
@@ -313,7 +314,8 @@ export class Play {
       if (death.signal.aborted) return
       isOver ||=
         (event.type === 'progress' && event.done >= 1) || (event.type === 'step' && event.step === sites[site]!.makes)
-      if (event.type !== 'exchange' || event.outcome !== 'ok') this.events.push({ ...event, by: site, at: this.now })
+      if (event.type !== 'exchange' || event.outcome !== 'ok' || event.staleness > boundOf(this.life))
+        this.events.push({ ...event, by: site, at: this.now })
     }
     const machine = this.machines[site]!
     const { trainer, hosts } = await this.#openTrainer(site, clock, death.signal, () => isOver)

@@ -26,10 +26,15 @@ export function withSettings(life: Life): Life {
   if (amongHosts) return { ...drawn, algorithm: amongHosts, every: amongHosts === 'sparse' ? pick(['auto', 4]) : 4 }
   // A life costs by its exchanges, of which `auto` makes one in almost every step.
   const isCheap = Object.keys(life.sites).length <= 6 && !life.split
-  return {
+  const chosen: Life = {
     ...drawn,
     algorithm: pick(['pairwise', 'fragments']),
     every: pick(isCheap ? ['auto', 'auto', 2, 4, 8] : [4]),
     ...(stream.integer(3) === 0 && { staleness: pick(POLICIES) }),
   }
+  const isBounded = !chosen.staleness && !life.split && stream.integer(5) === 0
+  return isBounded ? { ...chosen, staleness: { policy: 'bounded', bound: pick([1, 2, 3]) } } : chosen
 }
+
+/** The highest staleness at which a site may apply an update. */
+export const boundOf = ({ staleness }: Life): number => (staleness?.policy === 'bounded' && staleness.bound) || Infinity
