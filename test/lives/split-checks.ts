@@ -58,7 +58,9 @@ export const SPLIT_CHECKS: Record<string, Check> = {
       ).length
       // Hosts average their part, and those of a stage share its micro-batches. A stage does not repeat what a crash has cost it.
       const lost = isCalm(play.life) && hosts === 1 ? 0 : RECENT
-      const least = split!.kind === 'stage' ? (length - lost) / hosts : length - (hosts > 1 ? RECENT : 0)
+      // Under `sparse`, a host takes the others' updates off its unsent change, which here is all in one direction.
+      const share = play.life.algorithm === 'sparse' && hosts > 1 ? 0.8 : 1
+      const least = split!.kind === 'stage' ? (share * (length - lost)) / hosts : length - (hosts > 1 ? RECENT : 0)
       const age = assembled(play)[name] ?? 0
       if (age < least) yield `${name} has ${age} of ${length} steps`
     }
