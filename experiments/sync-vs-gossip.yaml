@@ -5,7 +5,7 @@ name: sync-vs-gossip
 question: Which algorithm reaches the lowest loss in equal time on links of the internet?
 description: >-
   Synchronous all-reduce, gossip and other algorithms, each with its own tuned learning rate, compared at equal tokens, time
-  and bytes.
+  and bytes. Three arms compare synchronous averaging with gossip for a model in two pipeline stages.
 measure: loss at equal time
 baseline: all-reduce
 margin: 0.01
@@ -84,6 +84,26 @@ arms:
     run:
       averaging: { algorithm: fragments }
       optimizer: { learningRate: 0.12 }
+  # The same eight sites, each with a second peer for the later of two pipeline stages. A stage's hosts average among themselves,
+  # synchronously or by gossip. These rates are those of the whole model, and were not tuned again.
+  - name: local SGD in stages
+    peers: 16
+    run:
+      stages: 2
+      averaging: { algorithm: local-sgd, every: 10 }
+      optimizer: { learningRate: 0.12 }
+  - name: sparse in stages
+    peers: 16
+    run:
+      stages: 2
+      averaging: { algorithm: sparse }
+      optimizer: { learningRate: 0.12 }
+  - name: gossip in stages
+    peers: 16
+    run:
+      stages: 2
+      averaging: { algorithm: pairwise, every: 5, codec: int8 }
+      optimizer: { learningRate: 0.24 }
   - name: no averaging
     run:
       averaging: { algorithm: none }
