@@ -8,7 +8,7 @@ export type Screen = keyof typeof SCREENS
 type Range = readonly [least: number, most?: number]
 
 /** What must hold for a part of a page. Every part must be displayed, and lie between the window's left and right edge. */
-export interface PartRule {
+interface PartRule {
   /** The part's font size, width and height, in CSS pixels. */
   readonly text?: Range
   readonly width?: Range
