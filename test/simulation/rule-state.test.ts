@@ -8,9 +8,11 @@ import { fingerprint } from '../../src/exchange/rounds/fingerprint.ts'
 import { ringAllReduce } from '../../src/exchange/rounds/ring-all-reduce.ts'
 import { checkpointStore } from '../../src/run/checkpoint/directory-store.ts'
 import { openRunDirectory } from '../../src/run/checkpoint/run-directory.ts'
+import { averagingSwarm } from '../support/averaging-pair.ts'
 import { ShardHosts } from '../support/shard-hosts.ts'
 import { tinySpecification } from '../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../support/tiny-text.ts'
+import { trainLoops } from '../support/virtual-loops.ts'
 
 const folder = processFolder()
 const specification = tinySpecification(tinyTextFile(folder), {
@@ -75,6 +77,58 @@ test("a joiner and a restarted site get a rule's state, and compute the others' 
     for (const round of common) t.deepEqual(round, logs.a[round.number - 1])
   }
   t.like(logs.a[1], { step: 8, learningRate: Math.fround(a.all('step')[7]!.learningRate) })
+})
+
+/** Mixes on a ring, and counts the site's results in its own state. Each site's second averaging round fails halfway. */
+const counting =
+  (counts: Record<string, number[]>): AveragerFactory =>
+  components =>
+    synchronousAverager(components, { every: 2, timeout: 30 }, () => {
+      const [count, log] = [new Float32Array(1), counts[components.transport.id]!]
+      let calls = 0
+      return {
+        siteState: { count },
+        async mix(group, values) {
+          count[0]!++
+          await group.gossip('ring', values)
+          if (++calls === 2) values[0] = Number.NaN
+        },
+        commit: () => void log.push(count[0]!),
+      }
+    })
+
+for (const [when, away] of Object.entries({ 'at once': 0.1, 'after the others have gone on': 8 }))
+  test(`a site's own state counts no failed round, and survives a restart ${when}`, async t => {
+    const counts = { a: [] as number[], b: [] as number[], c: [] as number[] }
+    const { all } = await trainLoops(
+      { a: {}, b: {}, c: { stops: 6, mends: true, away } },
+      { averaging: { module: 'rule.mjs', every: 2 }, 'sites.pace': 'free' },
+      counting(counts),
+    )
+    t.true(all('c', 'exchange').some(({ at, outcome }) => at > 7 + away && outcome === 'ok'))
+    for (const log of Object.values(counts))
+      t.deepEqual(
+        log,
+        log.map((_, i) => i + 1),
+      )
+  })
+
+test('a site that has taken a newer model restores only its own state, and begins again', async t => {
+  const [shared, own, before] = [new Float32Array(1), new Float32Array(1), new Float32Array(1)]
+  const swarm = await averagingSwarm({
+    peers: 1,
+    initial: (_, length) => new Float32Array(length).fill(9),
+    factory: components =>
+      synchronousAverager(components, { every: 1, timeout: 30 }, () => ({
+        sharedState: { shared },
+        siteState: { own, before },
+        begin: values => before.set(values.subarray(0, 1)),
+        async mix() {},
+      })),
+  })
+  swarm.peers[0]!.averager.outer!.resumeOwn!({ phi: Float32Array.of(1, 2, 3), velocity: new Float32Array(), age: 5 })
+  t.deepEqual([shared[0], own[0], before[0]], [0, 2, 9])
+  await swarm.stop()
 })
 
 test("a run directory keeps a rule's vectors", async t => {

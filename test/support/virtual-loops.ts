@@ -2,7 +2,7 @@ import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
 import { rootMeanSquare } from '../../src/core/vector.ts'
 import { VirtualTime } from '../../src/core/virtual-time.ts'
-import type { AveragerFactory } from '../../src/exchange/averager.ts'
+import type { AveragerFactory, SavedOuterState } from '../../src/exchange/averager.ts'
 import { withReplaceableHandlers } from '../../src/network/replaceable-handlers.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
@@ -29,6 +29,8 @@ export interface VirtualLoop {
   stops?: number
   /** After it has stopped, it starts again without its mistakes. */
   mends?: boolean
+  /** The time from its stop to that start. @default 0.1 */
+  away?: number
   /** The step from which its rate is right, without a restart. */
   mendsRateAt?: number
   hasPlan?: boolean
@@ -138,6 +140,11 @@ export async function trainLoops(
   const events: (TelemetryEvent & { by: string; at: number })[] = []
   const models: Record<string, Float32Array> = {}
   const checkpoints: Record<string, Checkpoint[]> = Object.fromEntries(ids.map(id => [id, []]))
+  const outerStates = new Map<string, SavedOuterState & { step: number }>()
+  const outerOf = (id: string): CheckpointStore['outer'] => ({
+    write: async (state, step) => void outerStates.set(id, { ...state, step }),
+    read: async () => outerStates.get(id),
+  })
   const live = async (id: string, site: VirtualLoop, resumed?: Checkpoint) => {
     await time.sleep(1000 * (site.joins ?? 0))
     const initial = random(id)
@@ -168,7 +175,7 @@ export async function trainLoops(
       {
         transport: site.tap?.(transport) ?? transport,
         trainer,
-        checkpoints: { write, kept: site.kept },
+        checkpoints: { write, kept: site.kept, outer: averager && outerOf(id) },
         clock: time,
         random: stream.fork(`${id} ${!resumed}`),
         telemetry: { record },
@@ -185,7 +192,7 @@ export async function trainLoops(
     ).run(stop.signal)
     await time.sleep(100) // its last messages are under way
     network.kill(id)
-    if (site.mends) await live(id, { joins: 0.1 }, checkpoints[id]!.at(-1))
+    if (site.mends) await live(id, { joins: site.away ?? 0.1 }, checkpoints[id]!.at(-1))
   }
   await time.run(Promise.all(ids.map(id => live(id, sites[id]!))))
   const all = <K extends TelemetryEvent['type']>(id: string, type: K) =>

@@ -31,6 +31,7 @@ for (const [name, code] of Object.entries({
   'parts.ts': example('reference/averaging.md', 'own-parts.ts'),
   'rule.mjs': RULE,
   'median.mjs': example('reference/own-rule.md', 'median.mjs'),
+  'heavy-ball.mjs': example('reference/own-rule.md', 'heavy-ball.mjs'),
   'slowmo.mjs': example('reference/own-rule.md', 'slowmo.mjs'),
   'decaying.mjs': example('reference/own-rule.md', 'decaying.mjs'),
 })) {
