@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { spawnMurmur } from '../../experiment/processes/child.ts'
+import { type SwarmInit, trainingArguments } from '../../experiment/processes/swarm.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { spawnMurmur } from '../swarm/child.ts'
-import { type SwarmInit, trainingArguments } from '../swarm/swarm.ts'
 import { parametersOf } from './measure.ts'
 
 /** The lone peer's folder is hidden, which keeps its records out of the swarm's. */

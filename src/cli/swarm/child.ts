@@ -1,1 +1,0 @@
-export { spawnMurmur } from '../../experiment/processes/child.ts'

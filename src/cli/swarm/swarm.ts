@@ -1,1 +1,0 @@
-export { type PeerEnd, Swarm, type SwarmInit, trainingArguments } from '../../experiment/processes/swarm.ts'
