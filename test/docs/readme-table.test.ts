@@ -17,8 +17,8 @@ const commands = Array.from(read('README.md').matchAll(/\| `(npx murmur .+)` \|$
 const SUBJECTS: Readonly<Record<string, RegExp>> = {
   dashboard: /^Dashboard at http.*^All 4 peers have joined through the bootstrap node$/ms,
   stages: /^peer-1 +stage-0 .*\npeer-2 +stage-1 .*\npeer-3 +stage-2 /m,
-  staleness: /^staleness bound +1 step, which refused [1-9]\d* of \d+ exchanges$/m,
-  fragments: /^averaging +through gossipsub: /m,
+  staleness: /^staleness bound +3 steps, which refused [1-9]\d* of \d+ exchanges$/m,
+  topology: /^averaging +through gossipsub: /m,
   experts: /^peer-1 +expert-0 .*\npeer-2 +expert-1 .*\npeer-3 +expert-2 /m,
   experiment: /all-reduce .*\n.*pairwise gossip /,
 }
@@ -54,5 +54,5 @@ for (const command of commands)
     t.teardown(() => void running.child.kill('SIGKILL'))
     const { stdout, stderr } = await running
     t.regex(stderr + stdout, SUBJECTS[subject]!)
-    if (subject === 'fragments') t.regex(await readFile(join(cwd, 'demo', 'run.yaml'), 'utf8'), /every: auto/)
+    if (subject === 'topology') t.regex(await readFile(join(cwd, 'demo', 'run.yaml'), 'utf8'), /kind: random-neighbours/)
   })

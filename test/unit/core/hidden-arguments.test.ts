@@ -6,7 +6,7 @@ import { hideArguments } from '../../../src/core/hidden-arguments.ts'
 
 const ARGS = ['serve', '--larger=/ip4/127.0.0.1/tcp/1#run.\nsecret', 'https://me:secret@localhost/v1', '#1']
 const SCRIPT = `
-  const { takeArguments } = await import('${new URL('../../../src/cli/hidden-arguments.ts', import.meta.url)}')
+  const { takeArguments } = await import('${new URL('../../../src/core/hidden-arguments.ts', import.meta.url)}')
   const taken = takeArguments()
   const shown = (await import('node:fs')).readFileSync('/proc/self/cmdline', 'utf8')
   console.log(JSON.stringify({ taken, shown, passedOn: process.env.MURMUR_ARGUMENTS }))`
