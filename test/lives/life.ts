@@ -201,24 +201,24 @@ function drawSlowDownload(stream: Random, seed: number): Life {
   }
 }
 
-const BUSY = { ...PLAIN, ballast: 2 ** 16, isBusy: true, length: 150 }
+const BUSY = { ...PLAIN, ballast: 2 ** 18, isBusy: true, length: 200 }
 
-/** A site whose link needs `ratio` steps to carry a byte a parameter. */
+/** A site whose link needs `ratio` steps to carry a byte a parameter. Up to 10, it is faster than `SLOWEST_LINK`. */
 function busySite(ratio: number): Site {
-  const [step, rate] = [2, Number(((8e-6 * BUSY.ballast) / (2 * ratio)).toPrecision(2))]
+  const [step, rate] = [0.75, Number(((8e-6 * BUSY.ballast) / (0.75 * ratio)).toPrecision(2))]
   return { step, up: rate, down: rate }
 }
 
 /** One site or half of them are cut off while the links are full, and return with a backlog. */
 function drawBusyOutage(stream: Random, seed: number): Life {
-  const [ids, ratio, at] = [pick(stream, ['abc', 'abcd', 'abcd']), pick(stream, [2, 5]), 40 + stream.integer(40)]
+  const [ids, ratio, at] = [pick(stream, ['abc', 'abcd', 'abcd']), pick(stream, [2, 5]), 25 + stream.integer(20)]
   const cut = ids.slice(-pick(stream, [1, Math.floor(ids.length / 2)]))
   return {
     ...BUSY,
     seed,
     algorithm: pick(stream, ['sparse', 'sparse', 'sparse', 'pairwise']),
     hasDeadline: stream.integer(2) === 0,
-    length: 300,
+    length: 240,
     sites: sitesOf(ids, () => busySite(ratio)),
     faults: [{ kind: 'partition', sites: cut, at, to: at + pick(stream, [35, 100]) }],
   }
@@ -228,7 +228,7 @@ function drawBusyOutage(stream: Random, seed: number): Life {
 function drawUnequalLinks(stream: Random, seed: number): Life {
   const ids = pick(stream, ['abc', 'abcd', 'abcde'])
   const [weak, usual, slow] = [pick(stream, [...ids]), busySite(0.5), busySite(pick(stream, [4, 10]))]
-  const [down, at] = [pick(stream, [slow, usual]).down, 40 + stream.integer(40)]
+  const [down, at] = [pick(stream, [slow, usual]).down, 25 + stream.integer(20)]
   const fault: Fault = {
     kind: pick(stream, ['kill', 'partition']),
     sites: pick(stream, [...ids.slice(1)]),
