@@ -146,7 +146,7 @@ async function printTest(arms: readonly string[], site: Site): Promise<void> {
     console.log(JSON.stringify({ arm: arms[i], site: site.name, loss, exactMatch: metrics.exactMatch, lead }))
   }
   // Under rotated labels, no shared adapter can be right for both sites.
-  for (const arm of arms.filter(each => each.startsWith('expert') && task !== 'rotated')) {
+  for (const arm of arms.filter(each => /^(expert|never|every)/.test(each) && task !== 'rotated')) {
     const shared = await murmur(['evaluate', directory(arm, site), '--no-expert', ...data])
     const { validationLoss: loss, metrics } = shared as Comparison['models'][number]
     console.log(JSON.stringify({ arm: `${arm}, shared alone`, site: site.name, loss, exactMatch: metrics.exactMatch }))
