@@ -87,6 +87,11 @@ export class OwnChange {
     return meanOver(this.#tensors, ({ sample }) => sample.delivered!)
   }
 
+  /** The norm of the unsent change over that of the whole change. */
+  get remainder(): number {
+    return meanOver(this.#tensors, ({ sample }) => sample.remainder) ?? 0
+  }
+
   /** The mean number of steps for which a change has lately waited for an update. */
   get waitedSteps(): number | undefined {
     return meanOver(this.#tensors, ({ sample }) => sample.waitedSteps)

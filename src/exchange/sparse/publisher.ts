@@ -91,6 +91,10 @@ export class Publisher {
     return this.#change.delivered
   }
 
+  get remainder(): number {
+    return this.#change.remainder
+  }
+
   get waitedSteps(): number | undefined {
     return this.#change.waitedSteps
   }

@@ -250,7 +250,8 @@ export class SparseAverager implements Averager, SharedModel {
     const ms = Math.min(mostMs, FLUSH.mostMs, Math.max(FLUSH.leastMs, share))
     const sendRest = (limitMs: number): Promise<void> => {
       const isDone = (): boolean => {
-        init.onWait?.({ delivered: this.#publisher.delivered ?? 0, waitedMs: clock.now() - began })
+        // `Publisher.delivered` would stop short of the end, since the flush leaves the outer learning rate out.
+        init.onWait?.({ delivered: Math.max(0, 1 - this.#publisher.remainder), waitedMs: clock.now() - began })
         return !this.#publisher.flushRest()
       }
       return this.#await(isDone, limitMs, signal)

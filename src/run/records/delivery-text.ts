@@ -66,8 +66,8 @@ export function slowLinkText(
     2 * all.filter(({ id, limitedBy }) => id !== named && limitedBy === named).length > all.length - 1
   const slow = all.find(site => site.takesMerged || lags(site) || limitsMost(site.id))
   if (!slow) return undefined
-  const effect = limitsMost(slow.id)
-    ? ", and limits all sites' updates"
-    : `, so its changes arrive ${lateText(slow.lateSteps ?? 0)} late, against ${Math.round(usual('lateSteps'))} at most sites`
+  const late = `its changes arrive ${lateText(slow.lateSteps ?? 0)} late, against ${Math.round(usual('lateSteps'))} at most sites`
+  const effects = [slow.takesMerged && 'it gets their updates merged', lags(slow) && late].filter(Boolean)
+  const effect = effects.length > 0 ? `, so ${effects.join(', and ')}` : ", and limits all sites' updates"
   return `${slow.name}'s link is much slower than the others${effect}. ${linkRemedy('sparse')}, or get a faster link.`
 }

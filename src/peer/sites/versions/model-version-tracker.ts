@@ -79,6 +79,8 @@ export class ModelVersionTracker {
    * For each site: the steps of this session at which it was present, and how many of their sums lacked its gradient.
    */
   readonly #sums = new Map<PeerId, { steps: number; lacking: number }>()
+  /** The sites that were absent for long in this session. A version lists only each site's latest gap. */
+  readonly #longAbsent = new WeakSet<Site>()
   /** The position in the run before which it is unknown who trained, as after a checkpoint without a version. */
   readonly #knownFrom: number
 
@@ -120,13 +122,16 @@ export class ModelVersionTracker {
   /** Whether this site was out of most others' reach for a good part of the run. */
   get wasCutOff(): boolean {
     const { self, roster } = this.#c
-    const wasOut = (peer: PeerId): boolean => {
-      const { gap } = this.#sites[peer] ?? {}
-      return gap?.reason === 'absent' && gap.to - gap.from > MISSED.share * this.#position
-    }
     // A site that has not taken the others' model has only seen most of them go missing.
     const others = roster.participants()
-    return wasOut(self) || 2 * others.filter(({ peer }) => wasOut(peer)).length > others.length
+    const missed = others.filter(site => this.#longAbsent.has(site))
+    return this.#isLongAbsence(this.#sites[self]?.gap) || 2 * missed.length > others.length
+  }
+
+  #isLongAbsence(gap: Gap | undefined): boolean {
+    const { plan } = this.#c
+    const length = plan.pace.mode === 'free' ? this.#position : (plan.steps ?? 1)
+    return gap?.reason === 'absent' && gap.to - gap.from > MISSED.share * length
   }
 
   get #position(): number {
@@ -166,6 +171,7 @@ export class ModelVersionTracker {
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
       entry.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
+      if (this.#isLongAbsence(entry.gap)) this.#longAbsent.add(site)
     }
   }
 
