@@ -7,6 +7,7 @@ import type { Reputation } from '../../core/reputation.ts'
 import { float32 } from '../../exchange/compression/float32.ts'
 import { sendValues } from '../../exchange/compression/streaming.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
+import { LateJoiners } from './late-joiners.ts'
 import { GIVEN_UP, Readers } from './readers.ts'
 import {
   ANSWER_TIMEOUT,
@@ -44,9 +45,7 @@ export async function serveState(components: ServeStateComponents): Promise<void
   await components.transport.handle(STATE_PROTOCOL.id, (channel, signal) => source.answer(channel, signal))
 }
 
-/**
- * The milliseconds in which a joiner that has the manifest must say what it wants, since it holds one of few places.
- */
+/** The milliseconds in which a joiner that has the manifest should say what it wants: see `LateJoiners`. */
 const WANT_MS = 5000
 
 /** The bytes after which a broken stream is not held against the joiner. They are more than a manifest has. */
@@ -55,11 +54,13 @@ const UNDER_WAY_BYTES = 64 * 1024
 class StateSource {
   readonly #components: ServeStateComponents
   readonly #readers: Readers
+  readonly #late: LateJoiners
   readonly #snapshot: SharedSnapshot
 
   constructor(components: ServeStateComponents) {
     this.#components = components
     this.#readers = new Readers(components.clock)
+    this.#late = new LateJoiners(components.clock)
     this.#snapshot = new SharedSnapshot(components)
   }
 
@@ -74,7 +75,9 @@ class StateSource {
     // A host with several joiners here gives up one place to a host that has none.
     if (this.#snapshot.isBusy()) await this.#readers.makeRoom(channel)
     // A peer is invited if this one has asked it to fetch the parameters, as in a hand-over.
-    const isShunned = reputation.hasWasted(channel.peer) && !reputation.isInvited(channel.peer)
+    const { peer } = channel
+    const isShunned = (reputation.hasWasted(peer) || this.#late.mustYield(peer)) && !reputation.isInvited(peer)
+    if (!isShunned && this.#snapshot.isBusy()) this.#late.turnAway(peer)
     const isBusy = !ready() || this.#snapshot.isBusy() || isShunned
     if (isBusy) return await this.#refuse(channel, 'busy', signal)
     // `ask.snapshot` names the copy from which a broken transfer came, so that the joiner can resume it.
@@ -106,7 +109,7 @@ class StateSource {
       await this.#readers.serve(channel, signal, send)
     } catch (error) {
       const wasCut = isErrorCode(error, 'CHANNEL_BROKEN') && channel.bytesSent > UNDER_WAY_BYTES
-      if (error !== GIVEN_UP && !wasCut && !isInvited)
+      if (error !== GIVEN_UP && !wasCut && !isInvited && !this.#late.isLate(channel.peer))
         reputation.wasted(channel.peer, Math.min(WANT_MS, clock.now() - begun))
       throw error
     }
@@ -130,7 +133,9 @@ class StateSource {
     const progress = progressClock(clock, () => channel.bytesSent)
     for (let [served, travelling] = [0, 0]; served < shards.length; served++) {
       const ms = WANT_MS + burstMs(travelling) + preparingMs(Math.max(...shards.map(({ length }) => length)))
-      const want = await this.#within(ms, signal, inner => stateMessages.receive(channel, ['want'], inner))
+      const want = await this.#late.wait(channel.peer, ms, signal, inner =>
+        stateMessages.receive(channel, ['want'], inner),
+      )
       const shard = wantedShard(want.shard, shards, channel.peer)
       const before = channel.bytesSent
       await withDeadline(progress, ANSWER_TIMEOUT, 'sending parameters to a joiner', signal, inner =>

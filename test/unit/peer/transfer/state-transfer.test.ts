@@ -3,11 +3,13 @@ import { layoutParameters } from '../../../../src/core/layout.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { random } from '../../../../src/core/random.ts'
 import { Reputation } from '../../../../src/core/reputation.ts'
+import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
-import type { ChannelHandler, Transport } from '../../../../src/network/transport.ts'
+import type { Channel, ChannelHandler, Transport } from '../../../../src/network/transport.ts'
 import { fetchState } from '../../../../src/peer/transfer/fetch-state.ts'
 import { serveState } from '../../../../src/peer/transfer/serve-state.ts'
 import { STATE_PROTOCOL, shardDigest, stateMessages } from '../../../../src/peer/transfer/state-protocol.ts'
+import { deriveChannel } from '../../../support/derive-channel.ts'
 import { faultyTransport } from '../../../support/faulty-transport.ts'
 import { LocalHost } from '../../../support/local-host.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
@@ -202,6 +204,40 @@ test('joiners that take the places and want nothing keep no other one out', asyn
   t.true(isDone)
   t.deepEqual(into.slice(), hosts[0]!.initial)
 })
+
+/** Asks for the parameters as a slow phone does, whose first `want` is 12 s late. */
+async function slowJoiner(
+  { network, clock }: Awaited<ReturnType<typeof swarm>>,
+  id: string,
+): Promise<() => Promise<void>> {
+  const own = network.transport(id)
+  await own.start()
+  await own.learn('s0', ['/memory/s0'])
+  const slow = (channel: Channel): Channel => {
+    let sent = 0
+    return deriveChannel(channel, {
+      async send(message, signal) {
+        if (sent++ === 1) await clock.sleep(12_000)
+        await channel.send(message, signal)
+      },
+    })
+  }
+  const transport = deriveTransport(own, { open: async (...stream) => slow(await own.open(...stream)) })
+  const components = { transport, candidates: () => ['s0'], layout, run: 'run', clock }
+  return async () => void (await fetchState(components, sharedFloats(layout.length), signal))
+}
+
+for (const punctual of [0, 1]) {
+  test(`three joiners that are late get the parameters within a minute, beside ${punctual} punctual ones`, async t => {
+    const stage = await swarm(1)
+    let done = 0
+    for (const id of ['a', 'b', 'c']) void (await slowJoiner(stage, id))().then(() => done++)
+    await stage.clock.advance(1000)
+    if (punctual) void (await stage.joiner('j')).fetching.then(() => done++)
+    await stage.clock.advance(59_000)
+    t.is(done, 3 + punctual)
+  })
+}
 
 test('a joiner waits a minute for a peer that is still starting', async t => {
   const { network, clock, joiner } = await swarm(0)
