@@ -9,6 +9,8 @@ import { ModelServer, type ModelServerInit } from '../../src/serve/model-server.
 import { byName, servedModel } from '../../src/serve/served-model.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
+import { type Layout, layoutFaults, SCREENS } from '../support/layout.ts'
+import { clickInMail } from '../support/remote-page.ts'
 import { reservedPort } from '../support/reserved-port.ts'
 import { ScriptedGenerator } from '../support/scripted-generator.ts'
 import { ScriptedLargerModels } from '../support/scripted-larger-models.ts'
@@ -32,17 +34,20 @@ const template: ChatTemplate = messages =>
 interface StageInit extends Partial<ModelServerInit> {
   chat?: ChatTemplate
   context?: number
+  /** The names of further models. */
+  adapters?: readonly string[]
   escalation?: Escalation
   browser?: BrowserContextOptions
 }
 
 async function stage(
   t: ExecutionContext,
-  { chat, context = 1000, escalation, browser: options, ...init }: StageInit = {},
+  { chat, context = 1000, adapters = [], escalation, browser: options, ...init }: StageInit = {},
 ) {
   const generator = new ScriptedGenerator(context)
   const tiny = await tinyLanguageModel()
-  const models = byName(servedModel({ ...tiny, name: 'whale', chat: chat ?? tiny.chat }, generator, escalation))
+  const named = (name: string) => servedModel({ ...tiny, name, chat: chat ?? tiny.chat }, generator, escalation)
+  const models = byName(...['whale', ...adapters].map(named))
   const components = { clock: systemClock, models, random: random('chat') }
   const serve = async (init: Partial<ModelServerInit>) => {
     const server = new ModelServer(components, { port: 0, ...init })
@@ -162,7 +167,6 @@ inBrowser('a larger model writes on, confirms or corrects, and the page says so'
   await page.getByText('Corrected by large').waitFor()
   t.is(await page.locator('.draft').last().textContent(), 'No.')
   t.is(await answers(page).last().textContent(), 'YYes, it is.')
-  if (process.env.SHOT) await page.screenshot({ path: process.env.SHOT })
 
   larger.failure = new Error('No larger model is known')
   await say(page, 'And now?')
@@ -213,4 +217,115 @@ inBrowser('each problem is one line with a way on: too long, busy, gone, and a n
   await page.getByRole('button', { name: 'Retry' }).click()
   await done(page, 2)
   t.deepEqual(await answers(page).allTextContents(), ['here', 'here'])
+})
+
+inBrowser('the conversation is one centred column in text of full size, above the field', async t => {
+  const { page, generator } = await stage(t, { chat: template, adapters: ['a-run-with-a-rather-long-name-'.repeat(3)] })
+  const column = { desktop: [600, 760], phone: [370, 390] } as const
+  const faults = async (layout: Layout) => {
+    const found: string[] = []
+    for (const screen of ['desktop', 'phone'] as const) {
+      await page.setViewportSize(SCREENS[screen])
+      const frame: Layout = {
+        main: { centred: true, width: column[screen], below: '.top' },
+        '.bottom': { centred: true, width: column[screen], below: 'main' },
+        '#text': { text: [14], inSight: true },
+        '#go': { width: [32], height: [32], inSight: true, rightOf: '#text' },
+        '#models': { inSight: true, below: '#text' },
+      }
+      found.push(...(await layoutFaults(page, { ...frame, ...layout })))
+    }
+    return found
+  }
+  await page.locator('#models').waitFor()
+  t.deepEqual(await faults({ '#model': { text: [20], centred: true, inSight: true } }), [])
+  generator.text = 'A whale is a mammal. '.repeat(8)
+  await say(page, 'What is it?')
+  await done(page, 1)
+  const turn: Layout = {
+    '.question': { text: [14], inSight: true },
+    '.answer': { text: [14], centred: true, inSight: true, below: '.question' },
+    '.turn footer': { text: [11], below: '.answer' },
+    '#new': { inSight: true, rightOf: 'h1' },
+  }
+  t.deepEqual(await faults(turn), [])
+})
+
+inBrowser('an answer outlasts a retry that fails or is cut off, and a cleared conversation comes back', async t => {
+  const { page, generator, server, serveAgain } = await stage(t, { chat: template })
+  generator.text = 'First.'
+  await say(page, 'Tell')
+  await done(page, 1)
+  await server.stop()
+  await page.getByRole('button', { name: 'Retry' }).click()
+  await problem(page).waitFor()
+  t.is(await answers(page).textContent(), 'First.')
+
+  await serveAgain({})
+  generator.text = 'Sec|ond.'
+  await page.getByRole('button', { name: 'Try again' }).click()
+  await page.getByText('Sec', { exact: true }).waitFor()
+  await page.reload()
+  t.is(await answers(page).textContent(), 'First.')
+
+  await page.getByRole('button', { name: 'New conversation' }).click()
+  await page.reload()
+  await page.getByRole('button', { name: 'Bring back the last conversation' }).click()
+  t.deepEqual(await page.locator('.words').allTextContents(), ['TellFirst.'])
+})
+
+inBrowser('draft, settings and adapter outlast a reload and Back, and are what is sent', async t => {
+  const { page, server } = await stage(t, { chat: template, adapters: ['support'] })
+  await page.getByRole('combobox', { name: /^Model/ }).selectOption('support')
+  await page.getByText('Settings').click()
+  await page.locator('#temperature').fill('1.7')
+  await page.locator('#length').fill('7')
+  await page.locator('#text').fill('Half a thought')
+  await page.reload()
+  await page.goto(`${server.url}health`)
+  await page.goBack()
+  await page.getByRole('heading', { name: 'support' }).first().waitFor()
+  t.is(await page.locator('#temperature-shown').textContent(), '1.7')
+  const request = page.waitForRequest('**/completions')
+  await page.getByRole('button', { name: 'Send' }).click()
+  const messages = [{ role: 'user', content: 'Half a thought' }]
+  t.like((await request).postDataJSON(), { model: 'support', temperature: 1.7, max_tokens: 7, messages })
+  await page.getByText('Written by support').waitFor()
+  await page.reload()
+  t.is(await page.locator('#text').inputValue(), '')
+})
+
+inBrowser('a double click sends once, and a length of 0 is shown to be wrong but does not block Stop', async t => {
+  const { page, generator } = await stage(t, { chat: template })
+  generator.text = 'Once| more'
+  await page.locator('#text').fill('Tell')
+  await page.locator('#go').dblclick()
+  t.is(await page.locator('#go').getAttribute('aria-label'), 'Stop')
+  await page.getByText('Once', { exact: true }).waitFor()
+  await page.getByText('Settings').click()
+  await page.locator('#length').fill('0')
+  await page.getByText('Settings').click()
+  await page.getByRole('button', { name: 'Stop' }).click()
+  await page.getByText(/stopped/).waitFor()
+  await say(page, 'Again')
+  t.true(await page.locator('#length:focus').isVisible())
+  t.is(await page.locator('.turn').count(), 1)
+  t.is(await page.locator('#text').inputValue(), 'Again')
+})
+
+inBrowser('a link in webmail opens the chat, and the same link mends a lost cookie', async t => {
+  const { page, generator, server } = await stage(t, { chat: template, token: 'k+/='.repeat(8) })
+  await page.getByRole('heading', { name: 'whale' }).first().waitFor()
+  await page.context().clearCookies()
+  await clickInMail(page, server.url)
+  await page.getByRole('heading', { name: 'whale' }).first().waitFor()
+  await page.context().clearCookies()
+  generator.text = 'Here.'
+  await say(page, 'Anybody?')
+  await problem(page).getByText('no longer has the key').waitFor()
+  await page.getByLabel('Key').fill(server.url)
+  await page.keyboard.press('Enter')
+  await page.getByRole('button', { name: 'Retry' }).click()
+  await page.locator('.figures', { hasText: 'token' }).waitFor()
+  t.is(await page.locator('.words').textContent(), 'Anybody?Here.')
 })

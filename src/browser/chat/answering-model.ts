@@ -3,10 +3,10 @@ import type { Origin } from './origin.ts'
 /** The model of a chat page, wherever it computes. It takes the requests of OpenAI's API. */
 export interface AnsweringModel {
   /**
-   * Asks which model answers.
+   * Asks which models answer. There is at least one, and the first is the default.
    * @throws Refused if the request is refused; `TypeError` if the model cannot be reached
    */
-  describe(): Promise<ServedModel>
+  describe(): Promise<readonly ServedModel[]>
   /**
    * Yields an answer as it is written.
    * @param path the API's route, such as `/v1/completions`

@@ -9,6 +9,7 @@ import {
   emptyConversation,
   type Kind,
   parseConversation,
+  surviving,
   type Turn,
   withLast,
 } from './conversation.ts'
@@ -18,18 +19,20 @@ import { requestFor } from './request.ts'
 import { threadView } from './thread-view.ts'
 import { write } from './writing.ts'
 
-const KEY = 'murmuration-conversation'
+const KEYS = { conversation: 'murmuration-conversation', cleared: 'murmuration-cleared' } as const
 
 /** Creates the chat page, which holds one conversation with a model. The conversation stays in the browser's tab. */
 export function chatPage(answering: AnsweringModel): { start(): void } {
-  let model: ServedModel | undefined
-  let conversation: Conversation = parseConversation(recall(KEY, 'sessionStorage'))
-  /** Ends the answer that is being written. */
-  let writing: AbortController | undefined
-  /** The last turn as it was before an answer that failed. */
+  let models: readonly ServedModel[] | undefined
+  let conversation: Conversation = parseConversation(recall(KEYS.conversation, 'sessionStorage'))
+  /** The conversation that "New conversation" has put away, which can be brought back. */
+  let cleared: Conversation = parseConversation(recall(KEYS.cleared, 'sessionStorage'))
+  /** Ends the answer that is being written. `before` is the last turn as it was until then. */
+  let writing: { stop: AbortController; before: Turn } | undefined
+  /** The turn from which an answer that failed was to be written. */
   let failed: Turn | undefined
 
-  const form = composer({ send, stop: () => writing?.abort() })
+  const form = composer({ send, stop: () => writing?.stop.abort(), chooseModel: begin })
   const thread = threadView({ retry: () => answer({ ...last(), answer: '' }), writeOn: () => answer(last()) })
   const problem = problemLine(solve)
 
@@ -37,11 +40,22 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
     return conversation.turns.at(-1)!
   }
 
+  /** Returns the conversation as it stays if writing breaks off now. */
+  function secured(): Conversation {
+    return writing ? withLast(conversation, surviving(writing.before, last())) : conversation
+  }
+
+  function store(): void {
+    remember(KEYS.conversation, JSON.stringify(secured()), 'sessionStorage')
+    remember(KEYS.cleared, JSON.stringify(cleared), 'sessionStorage')
+  }
+
   function show(): void {
     thread.show(conversation, writing ? 'writing' : failed ? 'past' : 'last')
     form.show(writing !== undefined)
     byId('welcome', HTMLElement).hidden = conversation.turns.length > 0
     byId('new', HTMLButtonElement).hidden = conversation.turns.length === 0
+    byId('undo', HTMLButtonElement).hidden = cleared.turns.length === 0
   }
 
   function change(next: Conversation): void {
@@ -50,10 +64,12 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
   }
 
   async function meet(): Promise<ServedModel> {
-    model ??= await answering.describe()
+    models ??= await answering.describe()
+    const chosen = form.offerModels(models.map(({ id }) => id))
+    const model = models.find(({ id }) => id === chosen)!
     showModel(model)
-    if (model.chat_template === false) form.offerText(conversation.turns.at(-1)?.kind ?? 'text')
-    if (model.escalate !== undefined) form.offerLarger(model.escalate)
+    form.offerText(model.chat_template === false)
+    form.offerLarger(model.escalate)
     return model
   }
 
@@ -68,7 +84,8 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
    * @param shorten whether to send only the end of a long text
    */
   async function answer(turn: Turn, shorten = turn.answer !== ''): Promise<void> {
-    const own = new AbortController()
+    if (!form.checkSettings()) return
+    const own = { stop: new AbortController(), before: last() }
     const update = (turn: Turn) => {
       if (writing === own) change(withLast(conversation, turn))
     }
@@ -76,22 +93,28 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
     clearProblem()
     update({ ...turn, figures: undefined })
     try {
-      const request = requestFor(withLast(conversation, turn), await meet(), shorten)
+      const model = await meet()
+      const request = requestFor(withLast(conversation, turn), model, shorten)
       const fields = { ...request.fields, ...form.settings() }
-      const written = await write(answering, turn, { ...request, fields }, update, own.signal)
-      update(written)
+      const written = await write(answering, turn, { ...request, fields }, update, own.stop.signal)
+      const author = models && models.length > 1 ? `Written by ${model.id}` : undefined
+      const isUnbegun = own.stop.signal.aborted && written.answer === turn.answer && own.before.answer !== ''
+      update(isUnbegun ? own.before : { ...written, origin: written.origin || author })
       setText(byId('announcements', HTMLElement), written.answer.slice(turn.answer.length))
     } catch (error) {
-      if (writing === own) fail(error, turn)
+      if (writing !== own) return
+      conversation = secured()
+      fail(error, turn)
     }
     if (writing !== own) return
     writing = undefined
     show()
+    store()
   }
 
   function fail(error: unknown, turn?: Turn): void {
     failed = turn
-    model = undefined // another one may answer next time
+    models = undefined // others may answer next time
     problem.show(problemOf(error, shorterWay(turn)))
   }
 
@@ -115,11 +138,15 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
     form.edit(question, kind)
   }
 
-  function renew(): void {
-    writing?.abort()
+  /** Puts the conversation away, and shows another one. */
+  function replace(next: Conversation): void {
+    const left = secured()
+    writing?.stop.abort()
     writing = undefined
     clearProblem()
-    change(emptyConversation)
+    cleared = left
+    change(next)
+    store()
     byId('text', HTMLElement).focus()
   }
 
@@ -130,15 +157,18 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
 
   function begin(): void {
     clearProblem()
+    show()
     meet().catch((error: unknown) => fail(error))
   }
 
   return {
     start() {
       themeSwitch(byId('theme', HTMLSelectElement), () => {})
-      byId('new', HTMLElement).addEventListener('click', renew)
-      addEventListener('pagehide', () => remember(KEY, JSON.stringify(conversation), 'sessionStorage'))
-      show()
+      byId('new', HTMLElement).addEventListener('click', () => replace(emptyConversation))
+      byId('undo', HTMLElement).addEventListener('click', () => replace(cleared))
+      addEventListener('pagehide', store)
+      // A phone discards a hidden page without any further event.
+      document.addEventListener('visibilitychange', store)
       byId('text', HTMLElement).focus()
       begin()
     },

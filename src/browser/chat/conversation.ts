@@ -59,6 +59,14 @@ export function withLast({ turns, from }: Conversation, last: Turn): Conversatio
 }
 
 /**
+ * Returns what stays of a turn when writing breaks off. Half of a new answer does not replace the one that was there.
+ * @param before the turn before writing began
+ */
+export function surviving(before: Turn, broken: Turn): Turn {
+  return broken.answer !== before.answer && broken.answer.startsWith(before.answer) ? broken : before
+}
+
+/**
  * Returns as much of a text's end as fits half of the model's context. A short text is returned whole.
  * @param context the model's context length, in tokens
  */

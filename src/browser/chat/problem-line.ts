@@ -9,6 +9,9 @@ const LABELS: Readonly<Record<Way, string>> = {
   'give-key': 'Open',
 }
 
+/** Returns the key of a pasted link, or else the text itself. */
+const keyIn = (pasted: string): string => URL.parse(pasted)?.searchParams.get('token') ?? pasted
+
 /** The line that says what went wrong, with a button that solves it. */
 export function problemLine(solve: (way: Way) => void): { show(problem: Problem | undefined): void } {
   const line = byId('problem', HTMLFormElement)
@@ -17,7 +20,7 @@ export function problemLine(solve: (way: Way) => void): { show(problem: Problem 
   line.addEventListener('submit', event => {
     event.preventDefault()
     // The server keeps a key that comes in the address as a cookie.
-    if (way === 'give-key') location.assign(`/?token=${encodeURIComponent(key.value.trim())}`)
+    if (way === 'give-key') location.assign(`?token=${encodeURIComponent(keyIn(key.value.trim()))}`)
     else solve(way)
   })
   return {

@@ -18,7 +18,7 @@ export function problemOf(error: unknown, tooLong: Way): Problem {
     return { text: 'The server does not answer. What was written stays here.', way: 'again' }
   }
   if (error.status === 401)
-    return { text: 'The server needs its API key, which it printed when it started.', way: 'give-key' }
+    return { text: 'This browser no longer has the key. Paste it, or the link that murmur printed.', way: 'give-key' }
   if (error.code === 'context_length_exceeded') return { text: error.message, way: tooLong }
   if (error.status !== 429) return { text: error.message, way: 'again' }
   const { retryAfter } = error

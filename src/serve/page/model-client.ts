@@ -22,11 +22,11 @@ const SILENCE_MS = 330_000
 /** The chat page's client for the model of the server that the page came from. */
 export const modelClient: AnsweringModel = { describe, ask }
 
-async function describe(): Promise<ServedModel> {
+async function describe(): Promise<ServedModel[]> {
   const response = await fetch('/v1/models', { signal: AbortSignal.timeout(LIST_MS) })
   if (!response.ok) throw await refusal(response)
   const { data } = (await response.json()) as { data: ServedModel[] }
-  return data[0]!
+  return data
 }
 
 async function* ask(path: string, question: object, signal: AbortSignal): AsyncGenerator<Piece> {
