@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build, stop } from 'esbuild'
 import { brotli } from './server/packed-file.ts'
+import { RUNTIME_PATHS } from './server/runtime-paths.ts'
 
 /**
  * What browsers load by name; what several of them need comes in files of its own. The chat's service worker sees only what begins with
@@ -44,13 +45,10 @@ export async function bundle(more: Readonly<Record<string, string>> = {}): Promi
  */
 export const endBundler = stop
 
-/** The builds of ONNX Runtime, which it loads by name: one for the processor, and one for WebGPU in any browser. */
-const RUNTIME = ['ort-wasm-simd-threaded', 'ort-wasm-simd-threaded.asyncify']
-
 /** Where the files of ONNX Runtime are, by their path below the page. */
 export function runtimeFiles(): ReadonlyMap<string, URL> {
-  const names = RUNTIME.flatMap(name => [`${name}.mjs`, `${name}.wasm`])
-  return new Map(names.map(name => [`/${name}`, new URL(import.meta.resolve(`onnxruntime-web/${name}`))]))
+  const paths = Object.values(RUNTIME_PATHS).flat()
+  return new Map(paths.map(path => [path, new URL(import.meta.resolve(`onnxruntime-web${path}`))]))
 }
 
 /** `npm run build`: the published package has all files compressed, and neither a bundler nor that runtime. */

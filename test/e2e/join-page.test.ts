@@ -1,8 +1,10 @@
 import test, { type ExecutionContext } from 'ava'
 import type { Browser } from 'playwright-core'
+import { errorBody } from '../../src/http/http-server.ts'
 import { findChromium, launchChromium, type PageOptions } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
 import { joinStage, someProgress, someRun } from '../support/join-stage.ts'
+import { type Layout, layoutFaults, SCREENS } from '../support/layout.ts'
 import { type StandInWebServer, standInWebServer } from '../support/stand-in-web-server.ts'
 
 /** The page that opens from a link, in a real browser, before a peer that says what a test needs. */
@@ -61,15 +63,22 @@ const ready = [
   { type: 'state', state: 'ready' },
 ] as const
 
-inBrowser('a run that is complete is not paused, and offers nothing more', async t => {
+inBrowser('a run that is complete is not paused, and its page has the result and the model', async t => {
   const { page, say, heard } = await stage(t)
   await heard('look')
   await say(...ready)
   await page.getByRole('button', { name: 'Start training' }).click()
   await heard('join')
-  await say({ type: 'state', state: 'training' }, { type: 'state', state: 'finished' })
+  await say({ type: 'state', state: 'training' }, { type: 'progress', progress: someProgress })
+  await page.getByRole('link', { name: 'Chat with the model' }).waitFor()
+  await say({ type: 'state', state: 'finished' }, { type: 'written', text: 'Call me' })
   await page.getByText('The run is complete.').waitFor()
   t.false(await page.getByRole('button', { name: 'Go on' }).isVisible())
+  t.false(await page.getByRole('link', { name: 'Chat with the model' }).isVisible(), 'its server has ended')
+  t.regex((await page.locator('#result').textContent())!, /is 2\.4500, from 3\.1000 .* ask ada\.$/)
+  await page.getByLabel('The beginning of a text').fill('The whale')
+  await page.keyboard.press('Enter')
+  t.is((await heard('write', 3)).prompt, 'The whale')
 })
 
 inBrowser('a device on battery is asked first, and trains once it is plugged in', async t => {
@@ -104,7 +113,9 @@ inBrowser('own files are trained on, listed, and removed; what is no text is lef
   await page.getByRole('button', { name: 'Remove notes.md' }).click()
   t.deepEqual(await page.locator('#files li').allTextContents(), ['letters.txt1.70 kB'])
   await page.getByRole('button', { name: 'Start training' }).click()
-  t.is((await heard('join')).settings.files.length, 1)
+  const { settings } = await heard('join')
+  t.is(settings.files.length, 1)
+  t.false(settings.sharesScores)
   await say({ type: 'progress', progress: { ...someProgress, skipped: ['Skipped 1 duplicate document'] } })
   await page.getByText('Skipped 1 duplicate document').waitFor()
   await say({ type: 'failed', error: { code: 'DATA_INVALID', message: 'letters.txt: invalid UTF-8', details: {} } })
@@ -149,4 +160,81 @@ inBrowser('a page that is suspended says goodbye, and returns with it', async t 
   t.is((await heard('pause')).reason, 'hidden')
   await page.evaluate(`document.dispatchEvent(new Event('resume'))`)
   await heard('resume')
+})
+
+inBrowser('the statement follows the files and the choice to share their scores, and so does the peer', async t => {
+  const { page, say, heard } = await stage(t)
+  await heard('look')
+  await say(...ready)
+  const [sent, withheld] = [page.locator('#sent'), page.locator('#withheld')]
+  await sent.getByText('scores').waitFor()
+  await page.locator('#pick').setInputFiles({ name: 'a.txt', mimeType: 'text/plain', buffer: Buffer.from('Dear') })
+  await withheld.getByText('Of your files').waitFor()
+  t.notRegex((await sent.textContent())!, /size|scores/)
+  t.regex((await withheld.textContent())!, /size of the text, the model's scores/)
+  await page.getByLabel('Let the others see').check()
+  t.regex((await sent.textContent())!, /size of the text; the model's scores/)
+  t.notRegex((await withheld.textContent())!, /size|scores/)
+  await page.getByRole('button', { name: 'Start training' }).click()
+  t.true((await heard('join')).settings.sharesScores)
+})
+
+inBrowser('a lost cookie and a link that has ended are named', async t => {
+  const { page, heard } = await stage(t)
+  await heard('look')
+  for (const [status, text] of [
+    [401, "no longer has the link's key"],
+    [403, 'It was revoked.'],
+  ] as const) {
+    await page.route('**/invitation.json', route => route.fulfill({ status, json: errorBody('NO', 'It was revoked') }))
+    await page.reload()
+    await page.getByRole('alert').getByText(text).waitFor()
+    t.is(await page.getByRole('button', { name: 'Load again' }).isVisible(), status === 401)
+  }
+})
+
+inBrowser('offer, progress and result are one centred column, with the next thing to do in sight', async t => {
+  const { page, say, heard } = await stage(t)
+  const column = { desktop: [440, 560], phone: [370, 390] } as const
+  const check = async (scene: string, layout: Layout) => {
+    for (const screen of ['desktop', 'phone'] as const) {
+      await page.setViewportSize(SCREENS[screen])
+      const frame: Layout = {
+        main: { centred: true, width: column[screen], below: '.top' },
+        '#name': { text: [22], centred: true, inSight: true },
+        '#status': { text: [14], inSight: true, below: '#name' },
+      }
+      t.deepEqual(await layoutFaults(page, { ...frame, ...layout }), [], scene)
+    }
+  }
+  const button = { text: [14], height: [40], inSight: true } as const
+  await heard('look')
+  await say(...ready)
+  await page.getByText('6.40 MB').waitFor()
+  await check('offer', {
+    '#cost': { centred: true, inSight: true, below: '.sky' },
+    '#cost dd': { text: [17] },
+    '#sent': { text: [12.5], inSight: true, below: '#cost' },
+    '#withheld': { text: [12.5], inSight: true, below: '#sent' },
+    '#next': { ...button, centred: true, below: '#withheld' },
+  })
+  await page.getByRole('button', { name: 'Start training' }).click()
+  const progress = { type: 'progress', progress: someProgress } as const
+  await say({ type: 'state', state: 'training' }, progress, progress, { type: 'written', text: 'Call me Ishmael.' })
+  await page.getByText('Call me Ishmael.').waitFor()
+  await check('training', {
+    '#figures': { centred: true, inSight: true, below: '.sky' },
+    '#figures dd': { text: [17] },
+    '#sample': { text: [14], inSight: true, below: '#figures' },
+    '#curve': { height: [70], below: '#sample' },
+    '#next': button,
+    '#leave': { ...button, rightOf: '#next' },
+  })
+  await say({ type: 'state', state: 'finished' })
+  await page.locator('#result').waitFor()
+  await check('result', {
+    '#result': { text: [14], inSight: true, below: '.sky' },
+    '#prompt': { text: [14], width: [200], inSight: true, below: '#figures' },
+    '#sample-text': { text: [14], inSight: true, below: '#prompt' },
+  })
 })

@@ -12,6 +12,7 @@ import { PackedFile } from '../../src/web/server/packed-file.ts'
 import { PageServer, type PageServerInit } from '../../src/web/server/page-server.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
+import { layoutFaults, SCREENS } from '../support/layout.ts'
 import { packedWith } from '../support/page-bundle.ts'
 import { reservedPort } from '../support/reserved-port.ts'
 import { tinyLanguageModel } from '../support/served-model.ts'
@@ -99,6 +100,29 @@ inBrowser('the model stops writing when it is told to', async t => {
   })()`)) as AnswerChunk[]
   t.true(pieces.length < 10, `${pieces.length} pieces`)
   t.false(pieces.includes(null))
+})
+
+inBrowser('the chat on the device is one centred column, and says where its model runs', async t => {
+  const { page } = await openPage(t)
+  for (const size of Object.values(SCREENS)) {
+    await page.setViewportSize(size)
+    const faults = await layoutFaults(page, {
+      main: { centred: true, width: [370, 760], below: '.top' },
+      '#where': { text: [14], centred: true, inSight: true, below: '#model' },
+      '.bottom': { centred: true, width: [370, 760], below: 'main' },
+      '#text': { text: [14], inSight: true },
+    })
+    t.deepEqual(faults, [])
+  }
+})
+
+inBrowser('a browser that has lost its cookie before it has the model is asked for the key', async t => {
+  const { page, close } = await watchedPage(browser, 'about:blank', { serviceWorkers: 'block' })
+  t.teardown(close)
+  const json = { error: { code: 'TOKEN_NEEDED', message: 'Expected a token' } }
+  await page.context().route(/\.json$/, route => route.fulfill({ status: 401, json }))
+  await page.goto(url)
+  t.regex((await page.getByRole('alert').textContent())!, /no longer has the key/)
 })
 
 inBrowser('a page chats without a network', async t => {

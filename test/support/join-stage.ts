@@ -1,5 +1,6 @@
 import type { Browser } from 'playwright-core'
 import type { PageMessage, PeerMessage, Progress, RunDescription } from '../../src/web/api/page-protocol.ts'
+import { whatTravels } from '../../src/web/peer/what-travels.ts'
 import { type PageOptions, type WatchedPage, watchedPage } from './browser.ts'
 import type { ScriptedPeer } from './scripted-peer.ts'
 
@@ -38,21 +39,26 @@ export const someRun: RunDescription = {
   host: 'anna',
   model: { kind: 'gpt', parameters: 834_304 },
   text: true,
-  loadBytes: 6_400_000,
+  modelBytes: 3_400_000,
+  textBytes: 3_000_000,
   memoryBytes: 175_000_000,
   microBatches: 1,
-  hourlyBytes: 240_000_000,
+  travels: whatTravels(),
 }
 
 export const someProgress: Progress = {
-  steps: 128,
+  tally: {
+    steps: 128,
+    tokens: 262_144,
+    othersTokens: 1_160_000,
+    exchanges: 41,
+    trafficBytes: 24_300_000,
+    trainingBytes: 20_000_000,
+    trainingMs: 300_000,
+  },
   loss: 2.412,
   swarmLoss: 2.386,
+  validation: { first: 3.1, last: 2.45 },
   peers: 5,
   tokensPerSecond: 1240,
-  tokens: 262_144,
-  share: 0.184,
-  sentBytes: 12_400_000,
-  receivedBytes: 11_900_000,
-  exchanges: { succeeded: 41, failed: 0 },
 }

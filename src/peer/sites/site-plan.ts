@@ -32,7 +32,7 @@ const LONGEST_LOOP = { steps: 100_000, times: 10 }
 interface SitePlanComponents {
   trainer: PeerTrainer
   clock: Clock
-  disclosure?: Pick<Disclosure, 'isPrivate'>
+  disclosure?: Pick<Disclosure, 'isPrivate' | 'allows'>
   /** The trainer's step counter. */
   step(): number
   /** Returns the tokens that all sites have trained on. */
@@ -129,9 +129,10 @@ export class SitePlan {
 
   /**
    * The site's number of examples. A private site rounds it, since differential privacy does not cover the exact
-   * number.
+   * number. A site that withholds it plans as if it did not know it, or its steps and weight would give it away.
    */
   get examples(): number | undefined {
+    if (this.#c.disclosure?.allows('size') === false) return undefined
     const { examples } = this.#c.trainer.description
     return examples && this.#c.disclosure?.isPrivate ? Number(examples.toPrecision(2)) : examples
   }

@@ -10,7 +10,7 @@ export type PageMessage =
   | { type: 'resume' }
   /** Leaves the swarm for good. */
   | { type: 'leave' }
-  /** Continues a text, not an empty one, with the newest parameters while it trains; `written` follows unless the model cannot write. */
+  /** Continues a text, not an empty one, with the newest parameters or the final ones; `written` follows unless the model cannot write. */
   | { type: 'write'; prompt: string; tokens: number }
 
 /** What the worker tells its page. */
@@ -27,14 +27,20 @@ export type PauseReason = 'person' | 'hidden' | 'offline' | 'metered' | 'battery
 
 export type PeerState = 'looking' | 'ready' | 'preparing' | 'fetching' | 'training' | 'paused' | 'finished' | 'left'
 
+export type Backend = 'cpu' | 'webgpu'
+
 export interface JoinSettings {
   /** What others call this peer. */
   name: string
-  backend: 'cpu' | 'webgpu'
+  backend: Backend
   threads: number
   microBatches: number
   /** Files to train on, which stay in the page. None: the run's own text. */
   files: readonly File[]
+  /** Whether the others may learn the size of these files, and the scores on them. */
+  sharesScores: boolean
+  /** What this device has done for the run on earlier visits. */
+  earlier?: Tally | undefined
 }
 
 /** What a person needs to know of a run to decide whether to join. */
@@ -46,33 +52,54 @@ export interface RunDescription {
   model: { kind: string; parameters: number }
   /** Whether the run's text can be had; without it, the person needs files. */
   text: boolean
-  /** The bytes to load before the first step, and (in the next field) those in memory while training. */
-  loadBytes: number
+  /** The bytes of the parameters and of the run's text, which are loaded before the first step. */
+  modelBytes: number
+  textBytes: number
+  /** The bytes in memory while training. */
   memoryBytes: number
   /** The fewest micro-batches with which a batch fits into this device's memory. */
   microBatches: number
-  /** Estimated bytes sent and received in an hour. */
-  hourlyBytes: number
+  /** The run's limit on the bytes of a peer's exchanges in an hour, if it has one. */
+  mostHourlyBytes?: number | undefined
+  travels: Travel
+  /** Tells this page's peer from those of the browser's other tabs; undefined where it cannot. */
+  identity?: string | undefined
   /** Why this device cannot take part; undefined if it can. */
   obstacle?: string
 }
 
+/** What a page's peer sends to the others, in a volunteer's words. */
+export interface Travel {
+  always: readonly string[]
+  /** What it withholds if the text is the volunteer's own. */
+  aboutText: readonly string[]
+}
+
+/** What a device has done for a run, over all its visits. */
+export interface Tally {
+  steps: number
+  /** The tokens that this device has trained on, and (in the next field) those of all others. */
+  tokens: number
+  othersTokens: number
+  /** The number of successful exchanges. */
+  exchanges: number
+  /** The bytes that it has sent to peers and received from them. */
+  trafficBytes: number
+  /** Those of them that travelled while it trained, and how long that was. */
+  trainingBytes: number
+  trainingMs: number
+}
+
 export interface Progress {
+  tally: Tally
   /** Files and records that are left out, a line each. */
   skipped?: readonly string[]
-  /** The steps that this peer has made. */
-  steps: number
   /** Mean training loss of the last steps; null before the first. */
   loss: number | null
   /** The loss of the swarm's newest average, as its peers report it. */
   swarmLoss: number | null
+  /** The first and the latest validation loss on this device's text. */
+  validation?: { first: number; last: number } | undefined
   peers: number
   tokensPerSecond: number
-  /** Tokens that this peer trained on. */
-  tokens: number
-  /** Fraction of the swarm's tokens that this peer trained on. */
-  share: number
-  sentBytes: number
-  receivedBytes: number
-  exchanges: { succeeded: number; failed: number }
 }

@@ -1,5 +1,6 @@
 import type { Transport } from '@libp2p/interface'
 import { webSockets } from '@libp2p/websockets'
+import { countTraffic } from './traffic.ts'
 
 /**
  * libp2p's WebSocket transport, patched to close without a code. libp2p resets a socket with a code that browsers
@@ -12,6 +13,7 @@ export const resettableWebSockets: ReturnType<typeof webSockets> = components =>
     const webSocket = await connect(...dialled)
     const close = webSocket.close.bind(webSocket)
     webSocket.close = () => close()
+    countTraffic(webSocket)
     return webSocket
   }
   return transport

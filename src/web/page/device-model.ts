@@ -6,6 +6,7 @@ import {
   type ServedModel,
 } from '../../browser/chat/answering-model.ts'
 import type { AnswerChunk, AskModel, OpeningModel, OpenModel } from '../api/answer-protocol.ts'
+import { fetchInvitation } from './invitation.ts'
 
 interface ModelEvents {
   /** Is called with the bytes that have arrived, and their total. */
@@ -22,19 +23,27 @@ export function deviceModel(events: ModelEvents): AnsweringModel {
 
   async function opened(): Promise<OpenedModel> {
     opening ??= openModel(events)
-    return await opening.catch(error => {
+    return await opening.catch(async error => {
       opening = undefined
+      await requireAdmission()
       throw error
     })
   }
 
   return {
-    describe: async () => (await opened()).model,
+    describe: async () => [(await opened()).model],
     async *ask(path, question, signal) {
       const { worker } = await opened()
       yield* answer(worker, path, question, signal)
     },
   }
+}
+
+/** A worker cannot say why its files did not load, so this asks the server. @throws Refused if it refuses this browser */
+async function requireAdmission(): Promise<void> {
+  await fetchInvitation().catch((error: unknown) => {
+    if (error instanceof Refused) throw error
+  })
 }
 
 interface OpenedModel {

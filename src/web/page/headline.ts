@@ -1,7 +1,9 @@
 import { byId, setText } from '../../browser/element.ts'
 import { bytes, count, plural } from '../../browser/format.ts'
+import type { Tally } from '../api/page-protocol.ts'
 import type { Hindrance } from './attendance.ts'
 import type { PageState } from './page-state.ts'
+import { hourlyBytes } from './traffic.ts'
 
 interface Headline {
   /** The words before the run's name. */
@@ -21,15 +23,15 @@ export function showHeadline(state: PageState): void {
 }
 
 function headlineOf({ session, wanted, hindrance, inviter = 'a friend' }: PageState): Headline {
-  const { state, detail, progress, run } = session
-  if (hindrance) return { lead: 'Waiting to train', status: waitingFor(hindrance, run?.hourlyBytes) }
+  const { state, detail, progress, tally } = session
+  if (hindrance) return { lead: 'Waiting to train', status: waitingFor(hindrance, hourlyBytes(tally)) }
   switch (state) {
     case 'looking':
       return { lead: 'Help train', status: 'Asking the swarm what there is to do…' }
     case 'failed':
       return { lead: wanted ? 'Interrupted' : 'Help train', status: '' }
     case 'ready':
-      return { lead: 'Help train', status: `Invited by ${inviter}` }
+      return { lead: 'Help train', status: tally?.steps ? soFar(tally) : `Invited by ${inviter}` }
     case 'preparing':
       return { lead: 'Joining', status: detail ?? 'Getting ready…' }
     case 'fetching':
@@ -39,10 +41,14 @@ function headlineOf({ session, wanted, hindrance, inviter = 'a friend' }: PageSt
     case 'paused':
       return { lead: 'Paused', status: 'The others go on. This device catches up when it returns.' }
     case 'finished':
-      return { lead: 'Trained', status: `The run is complete. ${thanks(progress?.tokens)}` }
+      return { lead: 'Trained', status: `The run is complete. ${thanks(tally?.tokens)}` }
     case 'left':
-      return { lead: 'You left', status: thanks(progress?.tokens) }
+      return { lead: 'You left', status: thanks(tally?.tokens) }
   }
+}
+
+function soFar({ steps }: Tally): string {
+  return `Welcome back. This device has made ${plural(steps, 'step')} so far.`
 }
 
 function companyOf(peers: number): string {
@@ -53,12 +59,13 @@ function thanks(tokens: number | undefined): string {
   return tokens ? `This device trained on ${count(tokens)} tokens. Thank you!` : 'Thank you for looking in.'
 }
 
-function waitingFor(hindrance: Hindrance, hourlyBytes: number | undefined): string {
+function waitingFor(hindrance: Hindrance, hourly: number | undefined): string {
+  const use = hourly === undefined ? 'can use gigabytes' : `uses about ${bytes(hourly)}`
   switch (hindrance) {
     case 'battery':
       return 'This device runs on battery. Training starts once it is plugged in.'
     case 'metered':
-      return `This connection is metered, and training uses about ${bytes(hourlyBytes)} an hour. Training starts on an unmetered one.`
+      return `This connection is metered, and training ${use} an hour. Training starts on an unmetered one.`
     case 'offline':
       return 'This device is offline. Training starts once it reconnects.'
     case 'hidden':

@@ -1,11 +1,17 @@
+import { type ErrorBody, Refused } from '../../browser/chat/answering-model.ts'
 import type { PageInvitation } from '../api/invitation.ts'
 
 const TIMEOUT_MS = 15_000
 
-/** Asks the page's server for its invitation. @throws what `fetch` throws if the server is gone */
+/**
+ * Asks the page's server for its invitation.
+ * @throws Refused if the browser has lost its cookie, or the link has ended; what `fetch` throws if the server is gone
+ */
 export async function fetchInvitation(): Promise<PageInvitation> {
   const response = await fetch('/invitation.json', { signal: AbortSignal.timeout(TIMEOUT_MS) })
-  if (!response.ok) throw new TypeError(`The server answered ${response.status}`)
+  const { status } = response
+  if (status === 401 || status === 403) throw new Refused(status, ((await response.json()) as ErrorBody).error)
+  if (!response.ok) throw new TypeError(`The server answered ${status}`)
   return (await response.json()) as PageInvitation
 }
 

@@ -1,10 +1,11 @@
 import { byId } from '../../browser/element.ts'
 import { themeSwitch } from '../../browser/theme.ts'
 import type { PageInvitation } from '../api/invitation.ts'
-import type { JoinSettings, PageMessage, PeerMessage, PeerState } from '../api/page-protocol.ts'
+import type { Backend, JoinSettings, PageMessage, PeerMessage, PeerState } from '../api/page-protocol.ts'
 import { Attendance } from './attendance.ts'
 import { Birds } from './birds.ts'
 import { watchCircumstances } from './circumstances.ts'
+import { fetchCodeBytes } from './code-size.ts'
 import { type Action, controls } from './controls.ts'
 import { showHeadline } from './headline.ts'
 import { admissionIn, fetchInvitation, invitationText } from './invitation.ts'
@@ -12,12 +13,14 @@ import { showOffer } from './offer.ts'
 import { ownFiles } from './own-files.ts'
 import type { PageState } from './page-state.ts'
 import { startPeerWorker } from './peer-worker.ts'
-import { isOfDevice, noInvitation, noServer, type Problem, problemOf } from './problem.ts'
+import { filesProblem, isOfDevice, noInvitation, type Problem, problemOf, serverProblem } from './problem.ts'
 import { problemLine } from './problem-line.ts'
+import { resultView } from './result.ts'
 import { Sampler } from './sampler.ts'
 import { ScreenLock } from './screen-lock.ts'
-import { asked, newSession, type Session, told } from './session.ts'
+import { asked, type Failure, newSession, type Session, told } from './session.ts'
 import { settingsForm } from './settings.ts'
+import { storedTally, storeTally } from './stored-tally.ts'
 import { showWork } from './work.ts'
 
 /** How long to wait before trying again after a failure that may pass. */
@@ -30,17 +33,16 @@ export function joinPage(): { start(): void } {
   let admission = admissionIn(location.hash)
   let problem: Problem | undefined
   let retry: ReturnType<typeof setTimeout> | undefined
+  const codeBytes = new Map<Backend, number | undefined>()
 
   const peer = startPeerWorker(hear)
   const attendance = new Attendance(tell, joinSettings)
   const sampler = new Sampler(tell)
   const birds = new Birds(byId('birds', SVGSVGElement))
   const screenLock = new ScreenLock()
-  const settings = settingsForm(() => attendance.rejoin())
-  const files = ownFiles(() => {
-    attendance.rejoin()
-    show()
-  })
+  const settings = settingsForm(onChoice)
+  const files = ownFiles(onChoice)
+  const result = resultView(prompt => sampler.write(prompt))
   const buttons = controls(act)
   const line = problemLine((way, pasted) => {
     if (way === 'reload') return location.reload()
@@ -49,7 +51,22 @@ export function joinPage(): { start(): void } {
   })
 
   function joinSettings(): JoinSettings {
-    return { ...settings.read(), microBatches: session.run?.microBatches ?? 1, files: files.files }
+    const { run, tally: earlier } = session
+    const { sharesScores } = files
+    return { ...settings.read(), microBatches: run?.microBatches ?? 1, files: files.files, sharesScores, earlier }
+  }
+
+  function onChoice(): void {
+    attendance.rejoin()
+    void measureCode()
+    show()
+  }
+
+  async function measureCode(): Promise<void> {
+    const { backend } = settings.read()
+    if (!session.run || codeBytes.get(backend) !== undefined) return
+    codeBytes.set(backend, await fetchCodeBytes(backend))
+    show()
   }
 
   function tell(message: PageMessage): void {
@@ -59,14 +76,22 @@ export function joinPage(): { start(): void } {
 
   function hear(message: PeerMessage): void {
     session = told(session, message, Date.now())
-    if (message.type === 'failed') {
-      if (isOfDevice(message.error) && settings.giveUpGpu()) void look()
-      else if (message.error.code === 'DATA_INVALID') refuseFiles(message.error.message)
-      else fail(problemOf(message.error))
+    if (message.type === 'failed') onFailure(message.error)
+    if (message.type === 'run') {
+      session = { ...session, tally: storedTally(message.run) }
+      void measureCode()
     }
+    if (message.type === 'progress' && session.run) storeTally(session.run, message.progress.tally)
     if (message.type === 'progress' && message.progress.skipped) files.report(message.progress.skipped.join('. '))
     if (message.type === 'state') follow(message.state)
     show()
+  }
+
+  function onFailure(failure: Failure): void {
+    const ofFiles = files.files.length > 0 ? filesProblem(failure) : undefined
+    if (isOfDevice(failure) && settings.giveUpGpu()) void look()
+    else if (ofFiles) refuseFiles(ofFiles)
+    else fail(problemOf(failure))
   }
 
   /** Reports files that cannot be trained on. Trying again would not help: the person has to choose others. */
@@ -80,6 +105,7 @@ export function joinPage(): { start(): void } {
     if (state === 'finished') {
       attendance.end() // otherwise the peer would be told to pause
       attendance.want(false)
+      sampler.write('')
     }
     if (state !== 'ready') return
     problem = undefined
@@ -89,14 +115,25 @@ export function joinPage(): { start(): void } {
   function show(): void {
     const { wanted, hindrance } = attendance
     const { state, run, progress } = session
-    const hasText = run?.text !== false || files.files.length > 0
-    const page: PageState = { session, inviter: invitation?.name, wanted, hindrance, hasText, problem }
+    const hasOwnFiles = files.files.length > 0
+    const page: PageState = {
+      session,
+      inviter: invitation?.name,
+      wanted,
+      hindrance,
+      hasText: run?.text !== false || hasOwnFiles,
+      hasOwnFiles,
+      sharesScores: files.sharesScores,
+      codeBytes: codeBytes.get(settings.read().backend),
+      problem,
+    }
     showHeadline(page)
     birds.show(progress?.peers ?? 7, state === 'training')
     showOffer(page)
     showWork(page)
+    result.show(page)
     files.show(run?.text !== false)
-    byId('preferences', HTMLElement).hidden = run === undefined || run.obstacle !== undefined
+    byId('preferences', HTMLElement).hidden = run === undefined || run.obstacle !== undefined || state === 'finished'
     line.show(problem)
     buttons.show(page)
     sampler.want(state === 'training')
@@ -111,8 +148,8 @@ export function joinPage(): { start(): void } {
     show()
     try {
       invitation = await fetchInvitation()
-    } catch {
-      return fail(noServer)
+    } catch (error) {
+      return fail(serverProblem(error))
     }
     const admits = admission ?? invitation.admission
     if (admits === undefined) return fail(noInvitation)

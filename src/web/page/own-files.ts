@@ -6,6 +6,8 @@ const PROBE = 1 << 16
 
 export interface OwnFiles {
   readonly files: readonly File[]
+  /** Whether the person lets the others know the files' size, and the scores on them. */
+  readonly sharesScores: boolean
   /** Opens the browser's dialogue for choosing files. */
   choose(): void
   /** Shows the problem that the peer found when it read the files. */
@@ -18,6 +20,7 @@ export interface OwnFiles {
 export function ownFiles(changed: () => void): OwnFiles {
   const input = byId('pick', HTMLInputElement)
   const list = byId('files', HTMLUListElement)
+  const shares = byId('shares-scores', HTMLInputElement)
   let files: readonly File[] = []
 
   async function add(more: Iterable<File>): Promise<void> {
@@ -45,6 +48,7 @@ export function ownFiles(changed: () => void): OwnFiles {
   function row(file: File): HTMLLIElement {
     const remove = element('button', { type: 'button', 'aria-label': `Remove ${file.name}` }, icon('close'))
     remove.addEventListener('click', () => {
+      tell('')
       replace(files.filter(other => other !== file))
       input.focus()
     })
@@ -55,10 +59,14 @@ export function ownFiles(changed: () => void): OwnFiles {
     void add([...(input.files ?? [])])
     input.value = '' // the same file can be chosen again
   })
+  shares.addEventListener('change', changed)
   acceptDrops(dropped => void add(dropped))
   return {
     get files() {
       return files
+    },
+    get sharesScores() {
+      return shares.checked
     },
     choose: () => input.click(),
     report(problem) {
@@ -67,6 +75,7 @@ export function ownFiles(changed: () => void): OwnFiles {
       byId('text', HTMLDetailsElement).open = true
     },
     show(shared) {
+      byId('sharing', HTMLElement).hidden = files.length === 0
       setText(byId('text-source', HTMLElement), sourceOf(files.length, shared))
       setText(byId('pick-label', HTMLElement), files.length === 0 ? 'Choose files' : 'Add files')
     },

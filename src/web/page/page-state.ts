@@ -13,5 +13,10 @@ export interface PageState {
   readonly hindrance: Hindrance | undefined
   /** Whether there is any text to train on. */
   readonly hasText: boolean
+  readonly hasOwnFiles: boolean
+  /** See `JoinSettings`. */
+  readonly sharesScores: boolean
+  /** The bytes of code that training has to load, once the server has said so. */
+  readonly codeBytes: number | undefined
   readonly problem: Problem | undefined
 }

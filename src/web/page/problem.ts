@@ -1,3 +1,4 @@
+import { Refused } from '../../browser/chat/answering-model.ts'
 import type { Failure } from './session.ts'
 
 /** What the person can do about a problem. */
@@ -8,9 +9,29 @@ export interface Problem {
   readonly way: Way
 }
 
-export const noServer: Problem = {
-  text: 'The computer that gave you the link does not answer. Check that it is on and that both are in the same network.',
+const noServer: Problem = {
+  text: 'The computer that gave you the link does not answer. Its run may have ended. If not, check that both are in the same network.',
   way: 'again',
+}
+
+/** Describes why the page's server gave no invitation. */
+export function serverProblem(error: unknown): Problem {
+  if (!(error instanceof Refused)) return noServer
+  if (error.status !== 401) return { text: `${error.message}.`, way: 'none' }
+  // The server takes the key from the address again, or else asks for it.
+  return {
+    text: "This browser no longer has the link's key. Load the page again, or open the link anew.",
+    way: 'reload',
+  }
+}
+
+/** Says what is wrong with the person's own files, or returns undefined if a failure has another cause. */
+export function filesProblem({ code, message, details }: Failure): string | undefined {
+  if (code === 'DATA_INVALID') return message
+  if (code !== 'CORPUS_TOO_SMALL') return undefined
+  // Without figures, the message says why each example was skipped.
+  if (Object.keys(details).length === 0) return message
+  return 'There is too little text to learn from and to test on. Add more files, or choose a longer one.'
 }
 
 export const noInvitation: Problem = {

@@ -19,7 +19,12 @@ export class Sampler {
     if (wanted) this.#ask()
   }
 
+  /** Asks for a sample at once. A model cannot continue an empty text, so it then begins a new line. */
+  write(prompt: string): void {
+    this.#tell({ type: 'write', prompt: prompt || '\n', tokens: TOKENS })
+  }
+
   #ask(): void {
-    if (!document.hidden) this.#tell({ type: 'write', prompt: '\n', tokens: TOKENS })
+    if (!document.hidden) this.write('')
   }
 }

@@ -1,4 +1,4 @@
-import type { PageMessage, PeerMessage, PeerState, Progress, RunDescription } from '../api/page-protocol.ts'
+import type { PageMessage, PeerMessage, PeerState, Progress, RunDescription, Tally } from '../api/page-protocol.ts'
 import { type LossPoint, withLoss } from './loss-history.ts'
 
 /** What the page knows of its peer. */
@@ -8,6 +8,8 @@ export interface Session {
   readonly detail?: string
   readonly run?: RunDescription
   readonly progress?: Progress
+  /** What this device has done for the run, also on earlier visits. */
+  readonly tally?: Tally | undefined
   /** The swarm's losses while this page was open. */
   readonly losses: readonly LossPoint[]
   /** What the model wrote last. */
@@ -32,6 +34,7 @@ export function told(session: Session, message: PeerMessage, now: number): Sessi
       return {
         ...session,
         progress,
+        tally: progress.tally,
         losses: loss === null ? session.losses : withLoss(session.losses, { at: now, loss }),
       }
     }

@@ -29,6 +29,7 @@ export function settingsForm(changed: () => void): Settings {
   void hasGpu().then(has => {
     gpu.disabled = !has
     if (has) backend.value = kept.get('backend') ?? 'webgpu'
+    if (has) changed()
   })
 
   form.addEventListener('submit', event => event.preventDefault())

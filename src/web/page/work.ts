@@ -1,9 +1,10 @@
 import { byId, setText } from '../../browser/element.ts'
-import { ago, count, loss, percent, whole } from '../../browser/format.ts'
+import { ago, bytes, count, loss, percent, whole } from '../../browser/format.ts'
 import type { Progress } from '../api/page-protocol.ts'
 import { showFigures } from './figure-list.ts'
 import type { LossPoint } from './loss-history.ts'
 import type { PageState } from './page-state.ts'
+import { hourlyBytes } from './traffic.ts'
 
 /** Kinds of models that a page can chat with. */
 const WRITING: ReadonlySet<string> = new Set(['gpt', 'llama'])
@@ -12,7 +13,8 @@ const WRITING: ReadonlySet<string> = new Set(['gpt', 'llama'])
 export function showWork({ session: { state, run, progress, losses, sample } }: PageState): void {
   const isShown = progress !== undefined && state !== 'ready'
   byId('work', HTMLElement).hidden = !isShown
-  byId('chat', HTMLElement).hidden = !isShown || !WRITING.has(run?.model.kind ?? '')
+  // The chat loads its model from the server, which is known to be there only while this device trains.
+  byId('chat', HTMLElement).hidden = state !== 'training' || !WRITING.has(run?.model.kind ?? '')
   if (!progress) return
   showFigures(byId('figures', HTMLDListElement), figuresOf(progress))
   showCurve(losses)
@@ -20,12 +22,14 @@ export function showWork({ session: { state, run, progress, losses, sample } }: 
   setText(byId('sample-text', HTMLElement), sample ?? '')
 }
 
-function figuresOf({ steps, share, tokensPerSecond, exchanges }: Progress): Parameters<typeof showFigures>[1] {
+function figuresOf({ tally, tokensPerSecond }: Progress): Parameters<typeof showFigures>[1] {
+  const { steps, tokens, othersTokens, exchanges, trafficBytes } = tally
+  const hourly = hourlyBytes(tally)
   return [
-    ['Your share', percent(share), 'of all work'],
-    ['Steps', whole(steps), 'here'],
-    ['Speed', count(tokensPerSecond), 'tokens/s'],
-    ['Exchanges', whole(exchanges.succeeded), 'with others'],
+    ['Your share', percent(tokens === 0 ? 0 : tokens / (tokens + othersTokens)), 'of all work'],
+    ['Steps', whole(steps), `${count(tokensPerSecond)} tokens/s`],
+    ['Exchanges', whole(exchanges), 'with others'],
+    ['Traffic', bytes(trafficBytes), hourly === undefined ? 'so far' : `${bytes(hourly)} an hour`],
   ]
 }
 

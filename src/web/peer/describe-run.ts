@@ -7,16 +7,13 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { RunDescription } from '../api/page-protocol.ts'
 import type { SharedText } from '../api/shared-text.ts'
+import { whatTravels } from './what-travels.ts'
 
 /** Most bytes that a tab may take where the browser does not say how much memory there is: phones end those with more. */
 const USUAL_MEMORY = 1 << 30
 
 /** A tab's own bytes, and those of the engine, before it trains. */
 const TAB_BYTES = 100 << 20
-
-/** Share of the time in which a peer exchanges (see `ExchangeBudget`), and bytes a millisecond where the browser does not say what the link carries. */
-const EXCHANGING = 0.03
-const USUAL_LINK = 1250
 
 /**
  * Describes a run so that a person can decide whether to join, from its specification and what this browser says about
@@ -35,15 +32,18 @@ export async function describeRun(
   const memoryFor = (microBatches: number) => TAB_BYTES + memoryBytes + activations / microBatches
   const microBatches = fewestPieces(specification.batch, parts => memoryFor(parts) <= allowedMemory())
   const memory = memoryFor(microBatches)
+  const { averaging } = specification
   return {
     id: runId(specification),
     name: specification.name,
     model: { kind: specification.model.kind, parameters: count },
     text: text !== undefined,
-    loadBytes: fetchBytes + textBytes,
+    modelBytes: fetchBytes,
+    textBytes,
     memoryBytes: memory,
     microBatches,
-    hourlyBytes: hourlyBytes(specification),
+    mostHourlyBytes: 'budget' in averaging && averaging.budget ? 1e6 * averaging.budget : undefined,
+    travels: whatTravels(),
     obstacle: obstacleOf(specification) ?? memoryObstacle(memory),
   }
 }
@@ -83,13 +83,4 @@ async function activationBytes(
   const { vocabulary } = await textTokenizer(data.tokenizer, { directory: '', tokenizerContent })
   const layer = 17 * width + 2.5 * heads * context
   return 4 * batch * context * (layers * layer + 3 * vocabulary)
-}
-
-/** Estimates the bytes that a page sends and receives in an hour. */
-function hourlyBytes({ averaging }: RunSpecification): number {
-  const { connection } = navigator as { connection?: { downlink?: number } } // megabits a second, in Chromium alone
-  const link = connection?.downlink ? (connection.downlink * 1e6) / 8000 : USUAL_LINK
-  const paced = 2 * EXCHANGING * link * 3_600_000
-  const budget = 'budget' in averaging ? averaging.budget : undefined
-  return Math.min(paced, budget === undefined ? Infinity : 1e6 * budget)
 }

@@ -1,3 +1,4 @@
+import { hasLabelSkew } from '../../compute/data/peer-partition.ts'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { processorTime } from '../../core/processor-time.ts'
@@ -18,13 +19,14 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { JoinSettings } from '../api/page-protocol.ts'
 import { SampleWriter } from './sample-writer.ts'
 import { reachSwarm, type SwarmPlace } from './swarm-place.ts'
+import { ABOUT_FILES } from './what-travels.ts'
 
 export interface PageRunInit {
   invitation: Invitation
   /** See `claimIdentity`. */
   identity: string | undefined
-  settings: Omit<JoinSettings, 'files'>
-  /** The files that the page trains on. */
+  settings: JoinSettings
+  /** The files that the page trains on: those of the settings, or else the run's text. */
   files: readonly File[]
   telemetry: Telemetry
   onStatus(peer: PeerId, status: Status): void
@@ -87,6 +89,8 @@ export class PageRun {
     this.#trainer ??= await this.#openTrainer(place, this.#partition, signal)
     // If no samples can be written, training goes on without them.
     this.#writer ??= SampleWriter.open(specification, this.#trainer, tokenizer).catch(() => undefined)
+    // Opening it blocks this thread, on a phone for seconds, in which the swarm would wait for this peer's answers.
+    await this.#writer
     await serveJoiners({
       transport,
       specification,
@@ -108,10 +112,11 @@ export class PageRun {
       telemetry,
       onStatus,
     }
-    const { name } = settings
+    const { name, files, sharesScores } = settings
+    const withholds = files.length > 0 && !sharesScores ? ABOUT_FILES : []
     const peer = createPeer(
       { ...components, random: random(transport.id) },
-      { specification, introducer, resumed: this.#resumed, joins: true, name },
+      { specification, introducer, resumed: this.#resumed, joins: true, name, withholds },
     )
     await peer.run(AbortSignal.any([signal, slept.signal, excluded]))
     excluded.throwIfAborted()
@@ -125,7 +130,13 @@ export class PageRun {
   ): Promise<Trainer> {
     const { settings, files, telemetry } = this.#init
     const { backend, threads, microBatches } = settings
-    const role = { specification, partition, stream: transport.id, tokenizerContent: tokenizer }
+    const { data } = specification
+    // Nobody else has a volunteer's files, so there is nobody to divide them with.
+    const isWhole = settings.files.length > 0 && !hasLabelSkew(data)
+    const share = isWhole
+      ? { specification: { ...specification, data: { ...data, partitions: 1 } }, partition: 0 }
+      : { specification, partition }
+    const role = { ...share, stream: transport.id, tokenizerContent: tokenizer }
     const compute = { backend, threads, microBatches }
     const trainer = await openTrainer(trainerConfig(role, { files, compute }), telemetry, signal)
     try {

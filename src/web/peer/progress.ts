@@ -3,32 +3,61 @@ import type { Telemetry, TelemetryEvent } from '../../core/telemetry.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { ProgressMeter } from '../../peer/progress/progress-meter.ts'
-import type { Progress } from '../api/page-protocol.ts'
+import type { Progress, Tally } from '../api/page-protocol.ts'
 
 /** Peers remembered at most. */
 const MOST_PEERS = 4096
 
+const NOTHING: Tally = {
+  steps: 0,
+  tokens: 0,
+  othersTokens: 0,
+  exchanges: 0,
+  trafficBytes: 0,
+  trainingBytes: 0,
+  trainingMs: 0,
+}
+
+/** Returns the time, and the bytes that the page's connections have carried until then. */
+export type ReadTraffic = () => { ms: number; bytes: number }
+
 /** What a page shows, from its peer's own events and what the others publish. */
 export class PageProgress implements Telemetry {
   readonly #meter = new ProgressMeter()
-  readonly #exchanges = { succeeded: 0, failed: 0 }
+  readonly #tally: Tally
+  readonly #earlierTokens: number
+  readonly #readTraffic: ReadTraffic
   /** The tokens of each peer, including those that left: what they trained on is still in the model. */
   readonly #tokens = new Map<PeerId, number>()
   /** The losses of the live peers. */
   readonly #losses = new Map<PeerId, number>()
   readonly #skipped = new Set<string>()
+  #counted: ReturnType<ReadTraffic>
+  #validation: Progress['validation']
+  #isTraining = false
   #tokensPerStep = 0
-  #ownTokens = 0
   #peers = 1
-  #sentBytes = 0
-  #receivedBytes = 0
+
+  /** @param earlier what the device did for this run before a reload, or with other settings */
+  constructor(readTraffic: ReadTraffic, earlier: Tally = NOTHING) {
+    this.#readTraffic = readTraffic
+    this.#counted = readTraffic()
+    this.#tally = { ...earlier }
+    this.#earlierTokens = earlier.tokens
+  }
 
   record(event: TelemetryEvent): void {
     if (event.type === 'step') this.#onStep(event)
     else if (event.type === 'trainer') this.#tokensPerStep = event.tokensPerStep
     else if (event.type === 'membership') this.#onChange(event)
-    else if (event.type === 'exchange') this.#onExchange(event)
+    else if (event.type === 'exchange' && event.outcome === 'ok') this.#tally.exchanges++
+    else if (event.type === 'evaluation')
+      this.#validation = { first: this.#validation?.first ?? event.loss, last: event.loss }
     else if (event.type === 'warning' && event.reason === 'data-skipped') this.#skipped.add(event.message)
+    else if (event.type === 'state') {
+      this.#countTraffic()
+      this.#isTraining = event.state === 'training'
+    }
   }
 
   receive(peer: PeerId, { tokens, loss }: Pick<Status, 'tokens' | 'loss'>): void {
@@ -38,37 +67,38 @@ export class PageProgress implements Telemetry {
   }
 
   read(): Progress {
-    const others = this.#tokens.values().reduce((sum, tokens) => sum + tokens, 0)
+    this.#countTraffic()
+    const heard = this.#tokens.values().reduce((sum, tokens) => sum + tokens, 0)
     const { loss, wallMs } = this.#meter
     return {
-      steps: this.#tokensPerStep > 0 ? this.#ownTokens / this.#tokensPerStep : 0, // a joiner's first step has the swarm's number
+      tally: { ...this.#tally, othersTokens: Math.max(this.#tally.othersTokens, heard) },
       loss,
       swarmLoss: this.#losses.size === 0 ? null : lowerMedian([...this.#losses.values()]),
+      validation: this.#validation,
       peers: this.#peers,
       tokensPerSecond: wallMs > 0 ? (1000 * this.#tokensPerStep) / wallMs : 0,
-      tokens: this.#ownTokens,
-      share: this.#ownTokens === 0 ? 0 : this.#ownTokens / (this.#ownTokens + others),
-      sentBytes: this.#sentBytes,
-      receivedBytes: this.#receivedBytes,
-      exchanges: { ...this.#exchanges },
       ...(this.#skipped.size > 0 && { skipped: [...this.#skipped] }),
     }
   }
 
+  #countTraffic(): void {
+    const before = this.#counted
+    this.#counted = this.#readTraffic()
+    const bytes = this.#counted.bytes - before.bytes
+    this.#tally.trafficBytes += bytes
+    if (!this.#isTraining) return
+    this.#tally.trainingBytes += bytes
+    this.#tally.trainingMs += this.#counted.ms - before.ms
+  }
+
   #onStep(event: Extract<TelemetryEvent, { type: 'step' }>): void {
     this.#meter.add(event)
-    this.#ownTokens = event.tokens
+    this.#tally.steps++ // The event has the swarm's step, at which a joiner begins.
+    this.#tally.tokens = this.#earlierTokens + event.tokens
   }
 
   #onChange({ change, peer, live }: Extract<TelemetryEvent, { type: 'membership' }>): void {
     this.#peers = live
     if (change !== 'joined') this.#losses.delete(peer)
-  }
-
-  #onExchange({ outcome, bytesSent, bytesReceived }: Extract<TelemetryEvent, { type: 'exchange' }>): void {
-    if (outcome === 'ok') this.#exchanges.succeeded += 1
-    else if (outcome !== 'no-partner') this.#exchanges.failed += 1
-    this.#sentBytes += bytesSent
-    this.#receivedBytes += bytesReceived
   }
 }

@@ -4,6 +4,7 @@ import type { StateEvent, TelemetryEvent } from '../../core/telemetry.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import type { JoinSettings, PageMessage, PeerMessage, PeerState } from '../api/page-protocol.ts'
 import type { SharedText } from '../api/shared-text.ts'
+import { trafficBytes } from '../network/traffic.ts'
 import { describeRun } from './describe-run.ts'
 import { PageRun } from './page-run.ts'
 import { PageProgress } from './progress.ts'
@@ -30,6 +31,7 @@ export class Session {
   #invitation: Invitation | undefined
   #text: SharedText | undefined
   #run: PageRun | undefined
+  #progress: PageProgress | undefined
   #nextReport = 0
   #current = new AbortController()
   #last: Promise<void> = Promise.resolve()
@@ -70,11 +72,13 @@ export class Session {
   async #look(text: string, signal: AbortSignal): Promise<void> {
     this.#enter('looking')
     await this.#close()
+    this.#progress = undefined // The run may be another one by now. The page has stored the tally.
     this.#invitation = parseInvitation(text)
     this.#text = await findRunText(signal)
     await using resources = new AsyncDisposableStack()
     const { specification, tokenizer } = await reachSwarm(this.#invitation, await this.#identity, resources, signal)
-    this.#post({ type: 'run', run: await describeRun(specification, this.#text, tokenizer) })
+    const run = await describeRun(specification, this.#text, tokenizer)
+    this.#post({ type: 'run', run: { ...run, identity: await this.#identity } })
     this.#enter('ready')
   }
 
@@ -82,7 +86,9 @@ export class Session {
     this.#enter('preparing')
     await this.#close()
     const files = settings.files.length > 0 || !this.#text ? settings.files : await loadRunText(this.#text, signal)
-    const progress = new PageProgress()
+    const readTraffic = () => ({ ms: systemClock.now(), bytes: trafficBytes() })
+    const progress = new PageProgress(readTraffic, this.#progress?.read().tally ?? settings.earlier)
+    this.#progress = progress
     this.#run = new PageRun({
       ...{ invitation: this.#invitation!, identity: await this.#identity, settings, files },
       telemetry: { record: event => this.#onEvent(event, progress) },
@@ -92,7 +98,7 @@ export class Session {
   }
 
   async #train(signal: AbortSignal): Promise<void> {
-    await this.#run?.train(signal)
+    await this.#run?.train(signal).finally(() => this.#report())
     if (!signal.aborted) this.#enter('finished')
   }
 
@@ -100,7 +106,7 @@ export class Session {
     const { signal } = this.#current
     // If this sample cannot be written, training goes on without it.
     const text = await this.#run?.write(prompt, tokens, signal).catch(() => undefined)
-    if (text !== undefined && !signal.aborted) this.#post({ type: 'written', text })
+    if (text !== undefined && !signal.aborted) this.#post({ type: 'written', text: (prompt + text).trimStart() })
   }
 
   async #leave(): Promise<void> {
@@ -124,9 +130,12 @@ export class Session {
     progress.record(event)
     const state = event.type === 'state' ? STATES[event.state] : undefined
     if (state) this.#enter(state, (event as StateEvent).detail)
-    if (systemClock.now() < this.#nextReport) return
+    if (systemClock.now() >= this.#nextReport) this.#report()
+  }
+
+  #report(): void {
     this.#nextReport = systemClock.now() + PROGRESS_MS
-    this.#post({ type: 'progress', progress: progress.read() })
+    if (this.#progress) this.#post({ type: 'progress', progress: this.#progress.read() })
   }
 
   #enter(state: PeerState, detail?: string): void {

@@ -1,6 +1,7 @@
 import { ChannelConnection } from '../../network/libp2p/ice/channel-connection.ts'
 import { GATHERING_MS, type IceSession, type SessionInit } from '../../network/libp2p/ice/session.ts'
 import type { DirectMessage, DirectReply, DirectRequest } from '../api/direct-protocol.ts'
+import { countTraffic } from '../network/traffic.ts'
 
 /** The most WebRTC connections of a page. A browser has room for some hundred, in all its pages. */
 export const MAX_SESSIONS: number = 32
@@ -63,6 +64,7 @@ class PageSession implements IceSession {
 
   /** Wraps a data channel. Call it in the turn in which the channel arrives: a channel drops what nobody listens to. */
   #wrap(channel: RTCDataChannel): ChannelConnection {
+    countTraffic(channel)
     const connection = new ChannelConnection(channel, this.#init)
     connection.addEventListener('close', () => this.close())
     this.ended.addEventListener('abort', () => connection.abort(this.ended.reason))

@@ -6,6 +6,7 @@ import { COPY_BARRIER } from '../../compute/engine/run-in-place.ts'
 import type { NativeSession, NativeSessionInit, Runtime } from '../../compute/engine/runtime.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { nextTurn } from '../../core/next-turn.ts'
+import { runtimeBinary } from '../network/runtime-binary.ts'
 
 export type { NativeSession, NativeSessionInit, Runtime }
 
@@ -21,6 +22,8 @@ export async function loadRuntime(provider: TracedBackend = 'cpu'): Promise<Runt
       provider === 'webgpu' ? await import('onnxruntime-web/webgpu') : await import('onnxruntime-web/wasm')
     runtime.env.logLevel = 'fatal' // failures are thrown
     runtime.env.wasm.wasmPaths = new URL('./', import.meta.url).href
+    const binary = `ort-wasm-simd-threaded${provider === 'webgpu' ? '.asyncify' : ''}.wasm`
+    runtime.env.wasm.wasmBinary ??= await runtimeBinary(new URL(binary, import.meta.url))
     return runtime as unknown as Runtime // of which the engine uses what both have
   } catch (cause) {
     throw unavailable(provider, 'does not load', cause)

@@ -3,9 +3,8 @@ import type { Routes } from '../../http/http-server.ts'
 import type { PageFiles } from '../../http/page-files.ts'
 import type { CachedFiles } from '../api/cached-files.ts'
 import type { PackedFile } from './packed-file.ts'
-
-/** The processor's part of ONNX Runtime, which is loaded by name. */
-const RUNTIME = ['/ort-wasm-simd-threaded.mjs', '/ort-wasm-simd-threaded.wasm']
+import { RUNTIME_PATHS } from './runtime-paths.ts'
+import { withImports } from './script-imports.ts'
 
 const WORKER = '/chat-answer.js'
 
@@ -42,17 +41,11 @@ async function chatFiles(
   hash.update(Buffer.from(html))
   const named = new Set(Array.from(html.matchAll(/(?:href|src)="(\/[^"#]+)/g), match => match[1]!))
   for (const path of named) hash.update(Buffer.from((await page.file(path))!.text))
-  const imported = new Set([WORKER, ...RUNTIME])
+  const imported = [...(await withImports(WORKER, packed, 'all')), ...RUNTIME_PATHS.cpu]
   for (const path of imported) {
     const file = packed.get(path)!
     const { sha256 } = await file.read(file.choose('br', false)) // as it is kept
     hash.update(sha256)
-    if (path.endsWith('.js')) for (const name of importsOf((await file.read('identity')).bytes)) imported.add(name)
   }
   return { version: hash.hex(), paths: [address, ...named, ...imported] }
-}
-
-function importsOf(script: Uint8Array): string[] {
-  const text = Buffer.from(script).toString()
-  return Array.from(text.matchAll(/(?:from|import)\(?"\.(\/[^"]+)"/g), match => match[1]!)
 }

@@ -7,8 +7,9 @@ import { pageFiles } from '../../http/page-files.ts'
 import type { PageInvitation } from '../api/invitation.ts'
 import { addChatFiles } from './chat-files.ts'
 import { addModelRoutes, type NewestModel } from './model-routes.ts'
-import type { PackedFile } from './packed-file.ts'
+import type { Encoding, PackedFile } from './packed-file.ts'
 import { addTextRoutes, type TextFile } from './text-routes.ts'
+import { trainingFiles } from './training-files.ts'
 
 export interface PageServerInit extends Pick<HttpServerInit, 'host' | 'port' | 'anyPort' | 'certificate'> {
   /** What browsers run besides the page, by its path. */
@@ -123,6 +124,11 @@ export class PageServer {
       for (const [name, value] of Object.entries(HEADERS)) c.header(name, value)
     })
     routes.get('/invitation.json', c => c.json(this.#given!.invitation)) // nobody is admitted without one
+    routes.get('/code.json', async c => {
+      const files = await trainingFiles(await this.#init.packed, c.req.query('backend') === 'webgpu' ? 'webgpu' : 'cpu')
+      const sent = await Promise.all(files.map(file => file.read(encodingFor(c, file))))
+      return c.json({ bytes: sent.reduce((sum, { bytes }) => sum + bytes.length, 0) })
+    })
     addTextRoutes(routes, () => this.#given!.text)
     addModelRoutes(routes, () => this.#model)
     addChatFiles(routes, CHAT, page, this.#init.packed)
@@ -138,9 +144,13 @@ export class PageServer {
   }
 }
 
-async function packedResponse(c: Context, file: PackedFile): Promise<Response> {
+function encodingFor(c: Context, file: PackedFile): Encoding {
   const { remoteAddress = '' } = c.env.incoming.socket
-  const encoding = file.choose(c.req.header('accept-encoding'), !isLoopback(remoteAddress))
+  return file.choose(c.req.header('accept-encoding'), !isLoopback(remoteAddress))
+}
+
+async function packedResponse(c: Context, file: PackedFile): Promise<Response> {
+  const encoding = encodingFor(c, file)
   const { bytes, sha256 } = await file.read(encoding)
   const headers = {
     ...REVALIDATE,

@@ -2,7 +2,14 @@ import test from 'ava'
 import type { JoinSettings, PageMessage } from '../../../../src/web/api/page-protocol.ts'
 import { Attendance } from '../../../../src/web/page/attendance.ts'
 
-const settings: JoinSettings = { name: 'phone', backend: 'cpu', threads: 1, microBatches: 1, files: [] }
+const settings: JoinSettings = {
+  name: 'phone',
+  backend: 'cpu',
+  threads: 1,
+  microBatches: 1,
+  files: [],
+  sharesScores: false,
+}
 
 function attending() {
   const told: PageMessage[] = []

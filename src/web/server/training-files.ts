@@ -1,0 +1,13 @@
+import type { Backend } from '../api/page-protocol.ts'
+import type { PackedFile } from './packed-file.ts'
+import { RUNTIME_PATHS } from './runtime-paths.ts'
+import { withImports } from './script-imports.ts'
+
+/** Lists the code that a page still has to load when its button is pressed. */
+export async function trainingFiles(packed: ReadonlyMap<string, PackedFile>, backend: Backend): Promise<PackedFile[]> {
+  const loaded = await withImports('/peer.js', packed, 'static')
+  const trainer = await withImports('/trainer.js', packed, 'static')
+  // Samples are written on the processor, whatever trains.
+  const paths = new Set([...trainer.difference(loaded), ...RUNTIME_PATHS.cpu, ...RUNTIME_PATHS[backend]])
+  return [...paths].flatMap(path => packed.get(path) ?? [])
+}
