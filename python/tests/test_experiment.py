@@ -46,6 +46,20 @@ def test_an_unchanged_script_runs_with_the_settings_of_its_arm():
     assert "Loss against steps" in Path("my results/report.html").read_text()
 
 
+def test_a_script_gets_a_straggler_and_churn():
+    compute = {"base": 200, "speeds": {"1": 0.5}, "spread": 0, "stragglers": {"probability": 0}}
+    churn = {"up": 1, "down": 0.1, "share": 0, "firstDeath": 2}
+    result = run(compute=compute, churn=churn, arms=[{"name": "local"}], measure="accuracy of the worst site")
+    assert result.returncode == 0, result.stderr
+    (cell,) = json.loads(Path("my results/cells.json").read_text())
+    assert cell["status"] == "finished", cell["reason"]
+    (slow,) = Path("my results").glob("runs/*/site-1")
+    assert min(step["stepMs"] for step in events(slow, "step")) > 399
+    assert len(events(slow, "peer")) == 2  # one from each process
+    tokens = [sample["tokens"] for sample in cell["samples"]]
+    assert tokens == sorted(tokens)
+
+
 UNSEEDED = """
 import os, torch, murmur_mesh
 site = int(os.environ["MURMUR_SITE"])

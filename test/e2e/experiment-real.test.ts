@@ -132,7 +132,7 @@ test.serial('real peers follow `compute` and `churn`, and share the steps as sim
   // A busy machine only lengthens a step.
   t.true(median(stepTimes(slow!)) > 700, `${stepTimes(slow!)}`)
   t.true(stepTimes(fast!).length > STEPS)
-  t.is(slow!.filter(event => event.type === 'state' && event.state === 'connecting').length, 2)
+  t.is(slow!.filter(event => event.type === 'peer').length, 2) // one from each process
   const last = outcome.samples.at(-1)!
   t.true(last.tokens >= 0.9 * TOKENS && last.trainingLoss! < outcome.samples[0]!.lossMean, JSON.stringify(last))
 })

@@ -80,7 +80,11 @@ test('targets, figures and CSV files count averaging rounds', async t => {
   t.deepEqual(summary.figures, ['figures/metric-accuracy-rounds.svg'])
   const [titles, first] = (await read('summary.csv')).split('\n').map(line => line.split(','))
   t.is(first![titles!.indexOf('roundsToTarget')], `${rounds}`)
-  t.regex(await read('records.csv'), /,rounds\n.*,0\n.*,1\n/)
+  const [columns, ...rows] = (await read('records.csv')).split('\n').map(line => line.split(','))
+  t.deepEqual(
+    rows.slice(0, 2).map(row => row[columns!.indexOf('rounds')]),
+    ['0', '1'],
+  )
 })
 
 test('what only a mesh can do is refused by name', t => {
