@@ -80,6 +80,28 @@ test.serial('two stages have the losses of the unsplit model, and either host ex
   t.regex((await on('b', 'export', 'b', '--from', 'a', '--gguf', 'merged.gguf').ended).err, /no copy of .*--peft/)
 })
 
+test.serial('under sparse, a killed host of a stage returns, and all end with one model', async t => {
+  const { write, on, peer, succeeded } = await setUp(t)
+  const yaml = await write('sparse.yaml', { stages: 2, averaging: { algorithm: 'sparse' }, checkpoint: { every: 2 } })
+  const a = peer('a', 'start', yaml, '--host', 'stage-0')
+  const [invitation] = (await a.listening()).invitations
+  const b = peer('b', 'join', invitation!, '--host', 'stage-0', '--data', 'examples.jsonl', '--accept-exposure')
+  const hostOfLast = (name: string): MurmurProcess => peer(name, 'join', invitation!, '--host', 'stage-1')
+  const [lost, left] = [hostOfLast('c'), hostOfLast('d')]
+  await Promise.all([b.event('step'), left.event('step'), lost.event('checkpoint', ({ step }) => step >= 2)])
+  lost.kill('SIGKILL')
+  await lost.ended
+  const returned = hostOfLast('c')
+  await returned.event('step')
+  await succeeded(on('a', 'stop', 'a'))
+  const peers = [a, b, left, returned]
+  await Promise.all(peers.map(succeeded))
+  const results = peers.map(each => each.latest('result')!)
+  t.is(new Set(results.map(({ model }) => model)).size, 1)
+  for (const { sharedWith } of results) t.is(sharedWith.length, 3)
+  for (const each of peers) t.truthy(each.latest('delivery'))
+})
+
 test.serial("a stage's hosts average its adapter, and training goes on when one is killed", async t => {
   const { write, peer, succeeded } = await setUp(t)
   const first = peer('a', 'start', await write('replicated.yaml', { stages: 2 }), '--host', 'stage-0')

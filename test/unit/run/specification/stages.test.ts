@@ -13,7 +13,7 @@ test('a model can be cut into at most as many stages as it has parts for them', 
 })
 
 test('an algorithm that needs all peers to have the whole model is refused with stages', t => {
-  for (const algorithm of ['all-reduce', 'local-sgd']) {
+  for (const algorithm of ['all-reduce', 'diloco']) {
     t.throws(() => parseSpecification(`{stages: 2, averaging: {algorithm: ${algorithm}}}`), {
       message: /`averaging.algorithm` to be one that averages each of the stages among its own hosts: pairwise, /,
     })
