@@ -127,7 +127,7 @@ export class Agreement {
 
   async #sendPieces(channel: Channel, signal: AbortSignal): Promise<void> {
     const own = await this.#ownDigests()
-    await whileMoving(this.#c, channel, signal, async inner => {
+    const send = async (inner: AbortSignal): Promise<void> => {
       const theirs = new TextDecoder().decode(await receiveBytes(channel, own.length, inner))
       const differ = Uint8Array.from(this.#pieces, (_, i) => Number(nth(theirs, i) !== nth(own, i)))
       await sendBytes(channel, differ, inner)
@@ -138,7 +138,8 @@ export class Agreement {
       if (bytes > 0) this.#c.telemetry.record({ type: 'transfer', ...recipient, content: 'parameters', bytes })
       for (const { start, end } of sent)
         await sendBytes(channel, rawBytes(this.#c.sum.values.subarray(start, end)), inner)
-    })
+    }
+    await whileMoving(this.#c, channel, signal, send, this.#c.sum.values.byteLength)
   }
 
   /**
@@ -201,11 +202,12 @@ export class Agreement {
    */
   async #repair(leader: PeerId, wanted: Holdings, isMajority: boolean, signal: AbortSignal): Promise<void> {
     const { sum, run, clock, parameters } = this.#c
+    const bulkBytes = sum.version.isInexact ? sum.values.byteLength : 0
     const staged = scratchOf(parameters, sum.values.length)
     try {
       await copyLong(staged, sum.values)
       const { differ, distance } = await ask(this.#c, leader, { type: 'repair', run }, signal, channel =>
-        whileMoving(this.#c, channel, signal, inner => this.#fetchPieces(channel, staged, inner)),
+        whileMoving(this.#c, channel, signal, inner => this.#fetchPieces(channel, staged, inner), bulkBytes),
       )
       let size = 0
       await inTurns(clock, this.#pieces, ({ start, end, isTrained }) => {

@@ -2,7 +2,7 @@ import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { freeBytes } from '../../core/free-bytes.ts'
 import { countsByLog, logCounts, shortHash } from '../../core/log-counts.ts'
-import { progressClock } from '../../core/progress-clock.ts'
+import { burstMs, progressClock } from '../../core/progress-clock.ts'
 import { declareProtocol } from '../../core/protocols.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { sendMessage } from '../../network/messages.ts'
@@ -115,15 +115,25 @@ export function ask<T>(
   })
 }
 
-/** Runs a task, and times it out only once no bytes have moved on its stream for `SILENCE_MS`. */
+/**
+ * Runs a task, and times it out only once no bytes have moved on its stream for `SILENCE_MS`.
+ * @param bulkBytes the size of a transfer over a slow link, whose progress buffers may hide for longer
+ */
 export function whileMoving<T>(
   { clock }: Pick<SparseComponents, 'clock'>,
   channel: Channel,
   signal: AbortSignal,
   task: (signal: AbortSignal) => Promise<T>,
+  bulkBytes = 0,
 ): Promise<T> {
   const progress = progressClock(clock, () => channel.bytesSent + channel.bytesReceived)
-  return inTime(progress, SPARSE_PROTOCOL, channel.peer, signal, task)
+  return inTime(
+    progress,
+    { ...SPARSE_PROTOCOL, deadlineMs: SILENCE_MS + burstMs(bulkBytes) },
+    channel.peer,
+    signal,
+    task,
+  )
 }
 
 const PREFIX_BYTES = 5

@@ -1,0 +1,74 @@
+// Outages and slow links under `sparse`. Each site has digits of its own, so the accuracy on all shows a lost site.
+import ava, { type ExecutionContext } from 'ava'
+import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
+
+const test = ava.serial
+const STEP = 0.5
+const WIDE = {
+  model: { kind: 'mlp', hidden: [512] },
+  optimizer: { kind: 'adamw', learningRate: 0.005 },
+  heartbeat: { interval: 1, timeout: 5 },
+  averaging: { algorithm: 'sparse' },
+}
+const TIMED = { steps: undefined, time: 100 }
+
+/** The Mb/s of a link that needs `ratio` steps for a byte of each of the model's 57,000 parameters. */
+const linkAt = (ratio: number): number => (8 * 0.057) / (ratio * STEP)
+
+function train(ratio: number, sites: Record<string, VirtualSite>, settings: object = {}) {
+  const all = Object.fromEntries([...'abc'].map(id => [id, { step: STEP, ...sites[id] }]))
+  return trainSites(all, { ...WIDE, ...settings }, 10, linkAt(ratio))
+}
+type Run = Awaited<ReturnType<typeof train>>
+
+const deliveryOf = (run: Run, id: string) => run.all(id, 'delivery').findLast(({ peer }) => peer === id)!.delivery
+const blame = (run: Run, id: string) =>
+  run.all(id, 'warning').flatMap(({ message }) => /^(\w+)'s link is much slower/.exec(message)?.[1] ?? [])
+
+function endWithOneModel(t: ExecutionContext, run: Run) {
+  for (const id of 'bc') t.deepEqual(run.parameters(id), run.parameters('a'))
+}
+
+test('after an outage on a busy link, a site is back within seconds, and its digits are learned', async t => {
+  const [healthy, run] = [await train(5, {}, TIMED), await train(5, { c: { apart: [20, 55] } }, TIMED)]
+  t.log(healthy.accuracy.a, run.accuracy.a, run.all('c', 'step').length)
+  t.true(run.accuracy.a! > healthy.accuracy.a! - 0.1)
+  t.true(run.warnings('c').includes('work-given-up'), 'it takes the model, and replays nothing')
+  t.true(run.all('c', 'step').length > 185, 'the exact model would cost 20 steps')
+  t.deepEqual([run.result('a').missing, blame(run, 'a')], [[], []])
+  endWithOneModel(t, run)
+})
+
+for (const algorithm of ['pairwise', 'fragments']) {
+  test(`under ${algorithm}, a site that the rest of the run cannot bring back is listed as missing`, async t => {
+    const run = await train(8, { c: { apart: [15, 55] } }, { ...TIMED, averaging: { algorithm } })
+    t.log(run.accuracy.a, run.warnings('c'))
+    for (const id of 'abc') t.like(run.result(id).missing, [{ peer: 'c' }])
+  })
+}
+
+test('one slow link leaves the other sites their density, and is named', async t => {
+  const slow = { uplink: linkAt(20), downlink: linkAt(20) }
+  const [equal, run] = [await train(1, {}), await train(1, { c: slow })]
+  t.log(equal.accuracy.a, run.accuracy.a, deliveryOf(run, 'a'), deliveryOf(run, 'c'))
+  t.true(run.accuracy.a! > equal.accuracy.a! - 0.06)
+  for (const id of 'ab') t.is(deliveryOf(run, id).density, deliveryOf(equal, id).density)
+  t.true(deliveryOf(run, 'c').lateSteps! > 2 * deliveryOf(run, 'a').lateSteps!)
+  for (const id of 'abc') t.deepEqual([[...new Set(blame(run, id))], blame(equal, id)], [['c'], []])
+  endWithOneModel(t, run)
+})
+
+test('a site that only catches up is not blamed', async t => {
+  const run = await train(5, { c: { joins: 30 } })
+  for (const id of 'abc') t.deepEqual(blame(run, id), [])
+  t.falsy(deliveryOf(run, 'c').takesMerged)
+})
+
+test('a short run waits for its link and says so, unless it has a deadline', async t => {
+  const [run, timed] = [await train(100, {}, { steps: 40 }), await train(100, {}, { steps: undefined, time: 20 })]
+  const waits = run.all('a', 'waiting').flatMap(({ wait }) => (wait?.reason === 'link' ? wait : []))
+  t.log(waits[0], waits.at(-1), run.seconds, timed.seconds)
+  t.true(waits[0]!.delivered! < 0.7 && waits.at(-1)!.delivered! > 0.9)
+  t.true(waits.every(({ waitedMs, limitMs }) => limitMs === 300_000 && waitedMs <= limitMs))
+  t.true(timed.seconds < run.seconds / 2)
+})
