@@ -1,6 +1,7 @@
 import type { Delivery } from '../../core/delivery.ts'
 import { median } from '../../core/median.ts'
 import type { ProcessorTime } from '../../core/processor-time.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import type { Feeds } from './feeds.ts'
 import type { Range } from './ranges.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
@@ -60,6 +61,12 @@ const FLUSH_INTERVAL_MS = 1000
 
 /** The share of the time between two updates over which a slow link staggers its sends to the other sites. */
 const SPREAD = 3 / 4
+
+/**
+ * The share of the time in which the host of a stage or slice sends updates. Activations use the same link, so larger
+ * updates slow the steps, which leaves time for still larger ones.
+ */
+const BESIDE_ACTIVATIONS = 2 / 3
 
 interface ScheduleComponents extends SparseComponents {
   sum: Pick<SharedSum, 'claimsOf'>
@@ -203,14 +210,19 @@ export class Schedule {
     return isSparse && !this.#c.feeds.hasRoom(this.intervalMs)
   }
 
+  /** The part of `intervalMs` in which updates may occupy the link. */
+  get #sendingMs(): number {
+    return this.intervalMs * (splitIndexOf(this.#c.shards[0]!.name) === undefined ? 1 : BESIDE_ACTIVATIONS)
+  }
+
   /** The bytes that the slowest path allows an update; undefined until a path is measured. */
   get #budget(): number | undefined {
-    return this.#c.feeds.budget(this.intervalMs, this.#updates)
+    return this.#c.feeds.budget(this.#sendingMs, this.#updates)
   }
 
   /** The links' spare capacity, from 0 if one is full to 1 if none is known to be over half full. */
   get #headroom(): number {
-    return this.#c.feeds.headroom(this.intervalMs, this.#updates)
+    return this.#c.feeds.headroom(this.#sendingMs, this.#updates)
   }
 
   /** The number of updates that leave in `intervalMs`. */
