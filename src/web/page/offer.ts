@@ -26,7 +26,7 @@ export function showOffer(page: PageState): void {
 function trafficFigure(measured: number | undefined, most: number | undefined): Figure {
   if (measured !== undefined) return ['Traffic', bytes(measured), 'an hour, so far']
   if (most !== undefined) return ['Traffic', bytes(most), 'an hour at most, for exchanges']
-  return ['Traffic', 'No limit', 'shown as it trains']
+  return ['Traffic', 'No limit', 'can be gigabytes an hour']
 }
 
 const list = (words: readonly string[]): string => new Intl.ListFormat('en').format(words)

@@ -5,9 +5,9 @@ import { withImports } from './script-imports.ts'
 
 /** Lists the code that a page still has to load when its button is pressed. */
 export async function trainingFiles(packed: ReadonlyMap<string, PackedFile>, backend: Backend): Promise<PackedFile[]> {
-  const loaded = await withImports('/peer.js', packed, 'static')
+  // The trainer loads the scripts that it shares with the peer again, where the browser caches nothing.
   const trainer = await withImports('/trainer.js', packed, 'static')
   // Samples are written on the processor, whatever trains.
-  const paths = new Set([...trainer.difference(loaded), ...RUNTIME_PATHS.cpu, ...RUNTIME_PATHS[backend]])
+  const paths = new Set([...trainer, ...RUNTIME_PATHS.cpu, ...RUNTIME_PATHS[backend]])
   return [...paths].flatMap(path => packed.get(path) ?? [])
 }
