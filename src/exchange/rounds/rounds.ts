@@ -4,8 +4,7 @@ import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { SMALL_SWARM } from '../../core/neighbours.ts'
 import { ALL_SHARDS, warn } from '../../core/telemetry.ts'
 import { mean } from '../aggregation/aggregation-rule.ts'
-import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
-import { countOutcome } from '../averager.ts'
+import { type AveragerComponents, type AveragingCounters, countOutcome, type ExchangeOutcome } from '../averager.ts'
 import { exchangeEvent } from '../exchange-event.ts'
 import { failureOf } from '../failure.ts'
 import { CompletedRound } from './completed-round.ts'
@@ -306,7 +305,7 @@ export class Rounds {
     } finally {
       this.#current = undefined
       signal.removeEventListener('abort', cancel)
-      over.abort()
+      over.abort(ENDED)
       await watching
     }
   }
@@ -483,3 +482,6 @@ export class Rounds {
 class Superseded extends Error {
   override readonly name = 'Superseded'
 }
+
+/** Why an attempt's leftover work stops. Making an error anew in every round would cost more than a small round's sums. */
+const ENDED = new DOMException('The attempt has ended', 'AbortError')

@@ -1,4 +1,6 @@
+import { availableParallelism } from 'node:os'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { memoryLimit } from '../../core/free-memory.ts'
 import { startThread } from '../../core/thread.ts'
 import { type CalledThread, ThreadCalls } from '../../core/thread-calls.ts'
 import type { Settings } from '../specification/experiment.ts'
@@ -8,9 +10,10 @@ import type { CellInit } from './run-cell.ts'
 
 /**
  * The bytes that a thread may retain after a cell. Simulated peers are killed while they wait, and what they wait for
- * can hold their vectors until the thread ends. A new thread costs seconds, so small cells share one.
+ * can hold their vectors until the thread ends. A new thread costs seconds, so cells share one until all threads
+ * together could hold an eighth of the memory.
  */
-const MOST_RETAINED = 150e6
+const MOST_RETAINED = Math.max(150e6, memoryLimit() / 8 / availableParallelism())
 
 /** What a cell's thread can be asked. */
 export interface CellCalls extends Pick<CellThread, 'run'> {

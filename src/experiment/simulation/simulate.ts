@@ -133,6 +133,7 @@ class Simulation {
     this.#budget = tokens ?? withText * share * pool.tokensPerStep
     this.#endThemselves = endThemselves
     const ids = peerNames(scenario)
+    const isDisturbed = scenario.churn !== undefined || scenario.faults !== undefined
     const linksInit = absoluteLinks(scenario, pool.layout.length)
     const links = new DisturbedLinks(this.#time, createLinks(linksInit, ids, this.#random.fork('links')))
     this.#links = links
@@ -161,13 +162,16 @@ class Simulation {
             // The schedule follows the swarm's tokens, however fast this peer is. Rounding up gives peers in lockstep
             // the same position.
             ...(!endThemselves && { position: () => Math.ceil(this.#ledger.steps / withText) }),
-            keepsCheckpoints: scenario.churn !== undefined || scenario.faults !== undefined,
+            keepsCheckpoints: isDisturbed,
             disguise: i < honest ? undefined : this.#disguise(),
             onEvent: event => {
               if (i >= honest || this.#totals) return
               this.#ledger.record(event, this.#peers[i]!.hasText, id)
               if (event.type === 'step' && this.#peers[i]!.hasText) this.#losses.add(i, event.loss)
               if (event.type === 'step') this.#onStep()
+              // A cell without any averaging would look as if averaging did not help.
+              else if (event.type === 'warning' && event.reason === 'topology-impossible' && !isDisturbed)
+                this.#over.resolve({ status: 'failed', reason: event.message })
               else if (event.type === 'state' && event.state === 'training') this.#onTraining()
             },
             onEnd: error => {
@@ -291,6 +295,8 @@ class Simulation {
       () => {
         this.#sampling = false
         if (this.#isDone()) this.#over.resolve(this.#finished())
+        // The budget was spent while the sample waited for an averaging round.
+        else if (!this.#runsToEnd && this.#done() >= 1) this.#onStep()
       },
       error => this.#over.reject(error),
     )
@@ -298,7 +304,7 @@ class Simulation {
 
   #isDone(): boolean {
     if (this.#scenario.stopAtTarget && this.#judge().summary.target?.reached) return true
-    return !this.#runsToEnd && this.#done() >= 1
+    return !this.#runsToEnd && this.#totals !== undefined
   }
 
   #done(): number {
@@ -316,20 +322,15 @@ class Simulation {
     const spent = this.#spent()
     const withLosses = this.#losses.take()
     const isLast = this.#done() >= 1
-    const models =
-      isLast && !this.#runsToEnd
-        ? await this.#settledModels()
-        : this.#honest.map(({ sample, last }) => sample ?? (this.#runsToEnd ? last : undefined))
+    const endsCell = isLast && !this.#runsToEnd
+    if (endsCell) this.#closeTotals()
+    // Some sites still wait for the averaging round of their step, without which their models would look worse than they are.
+    const settles = endsCell || traitsOf(this.#scenario.run.averaging).synchronous
+    const live = settles
+      ? await Promise.all(this.#honest.map(peer => peer.settled()))
+      : this.#honest.map(peer => peer.sample)
+    const models = live.map((model, i) => model ?? (this.#runsToEnd ? this.#honest[i]!.last : undefined))
     this.#add(withLosses({ ...spent, ...(await this.#score(models, isLast)) }))
-  }
-
-  /**
-   * Returns the models with which a cell ends that its peers would outlast. Under a synchronous algorithm, some sites
-   * still wait for the averaging round of their last step, without which their models would look worse than they are.
-   */
-  #settledModels(): Promise<(PeerSample | undefined)[]> {
-    this.#closeTotals()
-    return Promise.all(this.#honest.map(peer => peer.settled()))
   }
 
   async #sampleEnd(): Promise<void> {

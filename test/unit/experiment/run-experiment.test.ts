@@ -43,3 +43,37 @@ test('a wrong key or option is named, without a line that its author never saw',
   })
   await t.throwsAsync(runExperiment(experiment, { parallel: 0 }), { code: 'USAGE', message: /`parallel`/ })
 })
+
+const digits = (averaging: object): ExperimentFile => ({
+  name: 'digits',
+  question: 'Do the sites agree?',
+  seeds: 1,
+  samples: 3,
+  peers: 6,
+  run: {
+    model: { kind: 'mlp', hidden: [4] },
+    data: { kind: 'images', images: 'builtin:digits' },
+    optimizer: { kind: 'sgd' },
+    steps: 9,
+  },
+  compute: { base: 100, spread: 0, stragglers: { probability: 0 } },
+  arms: [{ name: 'only', run: { averaging } }],
+})
+
+test('every sample of a synchronous arm follows the averaging round of its step', async t => {
+  const options = { directory: folderWith({}), parallel: 1 }
+  const { records } = await runExperiment(digits({ algorithm: 'd-psgd', topology: 'complete' }), options)
+  t.deepEqual(
+    records[0]!.samples.map(({ consensusDistance }) => consensusDistance < 1e-9),
+    [true, true, true, true],
+  )
+})
+
+test("an own rule's cell fails if its topology cannot have that many sites", async t => {
+  const rule = `export const averager = (components, init) => synchronousAverager(components, init, () => ({
+    mix: (group, values) => group.gossip('hypercube', values) }))`
+  const folder = folderWith({ 'rule.mjs': `import { synchronousAverager } from 'murmur-mesh'\n${rule}` })
+  const options = { directory: join(folder, 'out'), parallel: 1, onWarning: () => {} }
+  const { records } = await runExperiment(digits({ module: join(folder, 'rule.mjs'), every: 1 }), options)
+  t.like(records[0], { status: 'failed', reason: 'hypercube needs a number of peers that is a power of two, got 6' })
+})

@@ -33,7 +33,9 @@ export function unseenImages(test: LabelledImages, images: LabelledImages, paths
   requireAlike(test, images, paths)
   const keys = indexesOf(test).map(index => pixelsOf(test, index))
   const unseen = new Set(keys)
-  for (let index = 0; index < images.count; index++) unseen.delete(pixelsOf(images, index))
+  const digests = new Set(indexesOf(test).map(index => digestOf(test, index)))
+  for (let index = 0; index < images.count; index++)
+    if (digests.has(digestOf(images, index))) unseen.delete(pixelsOf(images, index))
   if (unseen.size === 0) throw invalidData({ path: listSome(paths) }, 'all its images are in the training data too')
   return indexesOf(test).filter(index => unseen.has(keys[index]!))
 }
@@ -55,3 +57,10 @@ const indexesOf = ({ count }: LabelledImages): number[] => Array.from({ length: 
 /** Returns an image's pixels as a string, which a set compares by its content. */
 const pixelsOf = ({ pixels, inputs }: LabelledImages, index: number): string =>
   Buffer.from(pixels.buffer, pixels.byteOffset + index * inputs, inputs).toString('latin1')
+
+/** Hashes every eleventh value of an image, which tells most images apart at a fraction of the cost of `pixelsOf`. */
+function digestOf({ pixels, inputs }: LabelledImages, index: number): number {
+  let digest = 0
+  for (let at = index * inputs; at < (index + 1) * inputs; at += 11) digest = (Math.imul(digest, 31) + pixels[at]!) | 0
+  return digest
+}
