@@ -1,5 +1,5 @@
 /**
- * The loops over parameter vectors in WebAssembly SIMD, for the vectors of an arena (src/core/arena.ts). Addresses are
+ * The loops over parameter vectors in WebAssembly SIMD, for the vectors of an arena (src/core/vectors/arena.ts). Addresses are
  * in bytes, counts in float32 values; nothing needs alignment. The caller of every loop has a reference in TypeScript
  * that gives bit-identical results: the same float32 operations in the same order, and sums in the same lanes.
  *
@@ -727,7 +727,7 @@ const UPPER: i32 = 1 << 16
 const LOWER_BITS: i32 = 15
 const LOWER: i32 = 1 << LOWER_BITS
 
-/** See src/core/top-k.ts. `counts` has room for 2^16 + 2^15 integers, `into` for k. */
+/** See src/core/vectors/top-k.ts. `counts` has room for 2^16 + 2^15 integers, `into` for k. */
 export function topK(values: usize, count: i32, k: i32, into: usize, counts: usize): void {
   memory.fill(counts, 0, (UPPER + LOWER) << 2)
   for (let i = 0; i < count; i++) {

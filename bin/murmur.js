@@ -25,7 +25,7 @@ async function main() {
   await cli.main()
 }
 
-/** What one start compiles the next ones read back. The folder is core/cache-directory.ts's, which would itself have to be compiled. */
+/** What one start compiles the next ones read back. The folder is core/files/cache-directory.ts's, which would itself have to be compiled. */
 async function keepCompiled() {
   const { enableCompileCache } = await import('node:module')
   const { homedir } = await import('node:os')

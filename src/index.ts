@@ -3,7 +3,7 @@
  * fit; everything here is documented where it is defined.
  */
 
-export type { ChatMessage } from './compute/data/chat-template.ts'
+export type { ChatMessage } from './compute/data/chat/chat-template.ts'
 // For models of your own: docs/guides/custom-models.md.
 export { classifier } from './compute/models/classifier.ts'
 export { normal, ones, zeros } from './compute/models/initialize.ts'
@@ -16,17 +16,17 @@ export { buildTrainer } from './compute/trainer/build-trainer.ts'
 export type { PeerTrainer, StepReport, Trainer } from './compute/trainer/trainer.ts'
 export type { TrainerConfig } from './compute/trainer/trainer-config.ts'
 export { workerTrainer } from './compute/trainer/worker-trainer.ts'
-// Used everywhere.
-export { type Clock, systemClock } from './core/clock.ts'
 export { type ErrorCode, MurmurError } from './core/errors.ts'
-export { layoutParameters, type ParameterLayout } from './core/layout.ts'
-export type { ParameterHost } from './core/parameters.ts'
-export { type Random, random } from './core/random.ts'
-export { Reputation } from './core/reputation.ts'
-export type { Recorded, Telemetry, TelemetryEvent } from './core/telemetry.ts'
+export type { Recorded, Telemetry, TelemetryEvent } from './core/events/telemetry.ts'
+export { type Random, random } from './core/math/random.ts'
+export { Reputation } from './core/mesh/reputation.ts'
+export { layoutParameters, type ParameterLayout } from './core/model/layout.ts'
+// Used everywhere.
+export { type Clock, systemClock } from './core/time/clock.ts'
+export type { ParameterHost } from './core/vectors/parameters.ts'
+export { createAverager } from './exchange/algorithms/registry.ts'
 // For averaging of your own: docs/reference/averaging.md.
 export type { Averager, AveragerComponents, AveragerFactory } from './exchange/averager.ts'
-export { createAverager } from './exchange/averaging/registry.ts'
 export { synchronousAverager } from './exchange/averaging/synchronous-rule.ts'
 export type { NamedCodec } from './exchange/compression/codecs.ts'
 export { scaledBlocks } from './exchange/compression/scaled-blocks.ts'

@@ -9,8 +9,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parse } from 'csv-parse/sync'
-import { rawBytes } from '../../src/core/raw-bytes.ts'
-import { sha256Of } from '../../src/core/sha256.ts'
+import { rawBytes } from '../../src/core/bytes/raw-bytes.ts'
+import { sha256Of } from '../../src/core/bytes/sha256.ts'
 import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 
 const end = process.argv.includes('--') ? process.argv.indexOf('--') : Infinity

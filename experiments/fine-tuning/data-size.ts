@@ -5,8 +5,8 @@ import { execFileSync } from 'node:child_process'
 import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { findDocuments } from '../../src/compute/data/find-documents.ts'
-import { shippedText } from '../../src/compute/data/shipped-text.ts'
+import { findDocuments } from '../../src/compute/data/paths/find-documents.ts'
+import { shippedText } from '../../src/compute/data/paths/placeholders.ts'
 import { textData } from '../../src/compute/data/text-data.ts'
 
 const [kind = 'text', given = '1000', ...sizes] = process.argv.slice(2)

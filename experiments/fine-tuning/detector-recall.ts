@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import type { Finding } from '../../src/compute/data/personal/finding.ts'
 import { unlistedNames } from '../../src/compute/data/personal/names.ts'
 import { PersonalData } from '../../src/compute/data/personal/personal-data.ts'
-import { isPersonal } from '../../src/core/personal-details.ts'
+import { isPersonal } from '../../src/core/events/personal-details.ts'
 
 interface Span {
   entity_type: string

@@ -5,12 +5,12 @@
  *   node experiments/fine-tuning/random-llama.ts <out.gguf> [layers]
  */
 import { open } from 'node:fs/promises'
-import { byteAlphabet } from '../../src/compute/data/byte-alphabet.ts'
+import { byteAlphabet } from '../../src/compute/data/tokenizers/tokenizer-json.ts'
 import { createFrozen } from '../../src/compute/models/create-frozen.ts'
 import { createModel } from '../../src/compute/models/registry.ts'
 import { blockFormats, formatNumbers } from '../../src/compute/weights/block-formats.ts'
-import { layoutParameters } from '../../src/core/layout.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
 import { storeArchitecture } from '../../src/pretrained/gguf/architectures.ts'
 import { encodeGgufHeader, padding, type StoredValues } from '../../src/pretrained/gguf/header-bytes.ts'
 

@@ -3,7 +3,7 @@
 // The folder has <domain>-train.jsonl and <domain>-test.jsonl, with a dialogue act in `prompt` and its sentence in `completion`.
 // RNNLG was collected by the Cambridge Dialogue Systems Group (Wen et al. 2015 and 2016).
 import { join, resolve } from 'node:path'
-import type { Comparison } from '../../src/cli/compare/comparison.ts'
+import type { Comparison } from '../../src/tasks/compare/comparison.ts'
 import { murmur, trainTogether } from './local-sites.ts'
 
 const DOMAINS = ['hotel', 'laptop', 'restaurant', 'tv']

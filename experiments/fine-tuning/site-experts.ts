@@ -10,9 +10,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parse } from 'csv-parse/sync'
-import type { Comparison } from '../../src/cli/compare/comparison.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { readReport } from '../../src/run/records/report-files.ts'
+import type { Comparison } from '../../src/tasks/compare/comparison.ts'
 import { murmur, trainTogether } from './local-sites.ts'
 
 type Example = { prompt: string; completion: string }

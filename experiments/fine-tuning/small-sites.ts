@@ -2,8 +2,8 @@
 //   node experiments/fine-tuning/small-sites.ts <folder of RNNLG, as for rnnlg.ts> <output folder> [more flags of `murmur compare`]
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import type { ArmRecord } from '../../src/cli/compare/arm-store.ts'
-import { differencesOf, type Scores } from '../../src/cli/compare/comparison.ts'
+import type { ArmRecord } from '../../src/tasks/compare/arm-store.ts'
+import { differencesOf, type Scores } from '../../src/tasks/compare/comparison.ts'
 import { murmur, trainTogether } from './local-sites.ts'
 
 const DOMAINS = ['hotel', 'laptop', 'restaurant', 'tv']

@@ -5,7 +5,7 @@
 import * as z from 'zod'
 import type { GeneratedToken } from '../../src/compute/generate/token-generator.ts'
 import { ConstrainedDecoding } from '../../src/compute/grammar/constrained-decoding.ts'
-import { systemClock } from '../../src/core/clock.ts'
+import { systemClock } from '../../src/core/time/clock.ts'
 import { openModel } from '../../src/serve/open-model.ts'
 
 const ROUNDS = 5

@@ -5,11 +5,11 @@
  */
 import { parseArgs } from 'node:util'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network-of.ts'
+import { networkOf } from '../../src/compute/decoder/network.ts'
 import { adaptedLayers } from '../../src/compute/models/adapter.ts'
 import { type AdapterChanges, adapterChanges } from '../../src/compute/models/adapter-changes.ts'
-import { median } from '../../src/core/median.ts'
-import { random } from '../../src/core/random.ts'
+import { median } from '../../src/core/math/median.ts'
+import { random } from '../../src/core/math/random.ts'
 import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 
 const TURNS = 25

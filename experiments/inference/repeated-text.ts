@@ -7,11 +7,11 @@
 import { parseArgs } from 'node:util'
 import { CachedGenerator } from '../../src/compute/decoder/cached-generator.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network-of.ts'
+import { networkOf } from '../../src/compute/decoder/network.ts'
 import { PairedPasses } from '../../src/compute/decoder/paired-passes.ts'
 import type { WeightFormat } from '../../src/compute/decoder/weight-format.ts'
-import { systemClock } from '../../src/core/clock.ts'
-import { median } from '../../src/core/median.ts'
+import { median } from '../../src/core/math/median.ts'
+import { systemClock } from '../../src/core/time/clock.ts'
 import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 
 const TURNS = 3

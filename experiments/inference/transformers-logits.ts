@@ -14,9 +14,9 @@ import { parseArgs } from 'node:util'
 import { onnxEngine } from '../../src/compute/engine/onnx-engine.ts'
 import type { SequenceModel } from '../../src/compute/models/model.ts'
 import { createModel, type ModelConfig } from '../../src/compute/models/registry.ts'
-import { layoutParameters } from '../../src/core/layout.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
+import { sharedFloats } from '../../src/core/vectors/parameters.ts'
 import { writeHuggingFace } from '../../src/pretrained/huggingface/write-folder.ts'
 
 const { values: options } = parseArgs({ options: { python: { type: 'string', default: 'python3' } } })

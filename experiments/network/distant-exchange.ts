@@ -6,9 +6,9 @@ import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { STILL_SHARD, stillPeer } from '../../src/cli/bench/still-peer.ts'
-import { median } from '../../src/core/median.ts'
+import { median } from '../../src/core/math/median.ts'
 import { int8 } from '../../src/exchange/compression/int8.ts'
+import { STILL_SHARD, stillPeer } from '../../src/tasks/bench/still-peer.ts'
 
 const HOSTS = join(import.meta.dirname, '../../test/support/hosts.sh')
 const RESPONDER = { host: '198.51.100.11', port: 5001 }

@@ -4,8 +4,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { random } from '../../src/core/random.ts'
-import type { RunReport } from '../../src/core/run-report.ts'
+import type { RunReport } from '../../src/core/events/run-report.ts'
+import { random } from '../../src/core/math/random.ts'
 import { murmur } from '../fine-tuning/local-sites.ts'
 
 const [out, peers = 32] = process.argv.slice(2)

@@ -1,7 +1,7 @@
 // What does membership cost each peer as the swarm grows? Prints the median and the maximum over the peers.
 //   node experiments/network/scale.ts <real|virtual> <peers> [swarm|neighbours] [heartbeat seconds] [seconds measured]
 import * as z from 'zod'
-import { median } from '../../src/core/median.ts'
+import { median } from '../../src/core/math/median.ts'
 
 const positive = z.coerce.number().positive()
 const [mode, peers, scope = 'swarm', interval = 1, seconds = 20] = z

@@ -7,8 +7,6 @@
  *   npx node experiments/pruning/pruning.ts --model runs/murmuration [--remove 0.1,0.3,0.5] [--sequences 4] [--turns 9]
  */
 import { parseArgs } from 'node:util'
-import { fetchShards } from '../../src/cli/fetch-shards.ts'
-import { requireNetwork } from '../../src/cli/shrink/measure-variant.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
 import { weightBytes } from '../../src/compute/decoder/network.ts'
 import { sequenceLoss } from '../../src/compute/decoder/sequence-loss.ts'
@@ -20,11 +18,13 @@ import { branchesOf } from '../../src/compute/pruning/branches.ts'
 import { chooseUnits } from '../../src/compute/pruning/choose-units.ts'
 import { pruneModel, type Transformer } from '../../src/compute/pruning/prune-model.ts'
 import { unitImportance } from '../../src/compute/pruning/unit-importance.ts'
-import { layoutParameters } from '../../src/core/layout.ts'
-import { median } from '../../src/core/median.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
+import { median } from '../../src/core/math/median.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
+import { sharedFloats } from '../../src/core/vectors/parameters.ts'
 import { heldOutText, learnedText } from '../../src/run/model/held-out-text.ts'
 import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
+import { fetchShards } from '../../src/tasks/models/fetch-models.ts'
+import { requireNetwork } from '../../src/tasks/shrink/measure-variant.ts'
 import { type Pass, timed } from '../inference/timed-passes.ts'
 
 const { values: options } = parseArgs({

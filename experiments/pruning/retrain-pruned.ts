@@ -2,9 +2,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { Pruner } from '../../src/cli/shrink/pruner.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network-of.ts'
+import { networkOf } from '../../src/compute/decoder/network.ts'
 import { sequenceLoss } from '../../src/compute/decoder/sequence-loss.ts'
 import type { ModelMemory } from '../../src/compute/models/model-memory.ts'
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
@@ -14,6 +13,7 @@ import { storeTokenizer } from '../../src/run/model/run-tokenizer.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 import { identifyFiles } from '../../src/run/opening/identify-files.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
+import { Pruner } from '../../src/tasks/shrink/pruner.ts'
 
 /**
  * How far a few steps bring a pruned model back, with a teacher and with the text alone: the loss on held-out text of the same book, and on

@@ -8,8 +8,8 @@ import { mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PythonWorker } from '../../src/compute/pytorch/python-worker.ts'
-import { median } from '../../src/core/median.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
+import { median } from '../../src/core/math/median.ts'
+import { sharedFloats } from '../../src/core/vectors/parameters.ts'
 
 const length = 1e6 * Number(process.argv[2] ?? 21)
 const python = process.env.MURMUR_PYTHON ?? 'python3'

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util'
 import { type BenchmarkPreset, benchmarkPresets } from '../../src/compute/engine/benchmark.ts'
 import { workerTrainer } from '../../src/compute/trainer/worker-trainer.ts'
-import { median } from '../../src/core/median.ts'
+import { median } from '../../src/core/math/median.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 import { checkSpecification } from '../../src/run/specification/check.ts'
 import { findChromium, launchChromium } from '../../test/support/browser.ts'

@@ -2,10 +2,10 @@
 //   node experiments/training/domain-texts.ts <folder with tinyshakespeare.txt, banking77/train.csv and rnnlg/*-train.jsonl>
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { byteTokenizer } from '../../src/compute/data/byte-tokenizer.ts'
 import { PREFIX, Router } from '../../src/compute/data/routing/router.ts'
+import { byteTokenizer } from '../../src/compute/data/tokenizers/byte-tokenizer.ts'
 import { createRouter } from '../../src/compute/trainer/open-run.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { loadExperiment } from '../../src/experiment/specification/load-experiment.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 

@@ -10,10 +10,10 @@ import type { Batch } from '../../src/compute/engine/engine.ts'
 import { cnn } from '../../src/compute/models/cnn.ts'
 import { gpt } from '../../src/compute/models/gpt.ts'
 import type { Model } from '../../src/compute/models/model.ts'
-import { layoutParameters } from '../../src/core/layout.ts'
-import { median } from '../../src/core/median.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
-import { random } from '../../src/core/random.ts'
+import { median } from '../../src/core/math/median.ts'
+import { random } from '../../src/core/math/random.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
+import { sharedFloats } from '../../src/core/vectors/parameters.ts'
 
 const rounds = Number(process.argv[2] ?? 5)
 const backends = ['cpu', 'javascript'] as const

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { DemoOutcome } from '../../src/cli/demo/outcome.ts'
+import type { DemoOutcome } from '../../src/cli/results/demo-outcome.ts'
 
 const MURMUR = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))
 const [steps = '800', peers = '4'] = process.argv.slice(2)

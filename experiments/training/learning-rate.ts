@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs, promisify } from 'node:util'
-import { shippedText } from '../../src/compute/data/shipped-text.ts'
+import { shippedText } from '../../src/compute/data/paths/placeholders.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 const MURMUR = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))

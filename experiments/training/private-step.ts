@@ -6,7 +6,7 @@
  */
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
-import { median } from '../../src/core/median.ts'
+import { median } from '../../src/core/math/median.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 

@@ -14,11 +14,11 @@ import { type BenchmarkPreset, benchmarkPresets } from '../../src/compute/engine
 import { gpt } from '../../src/compute/models/gpt.ts'
 import { createOptimizer } from '../../src/compute/optim/registry.ts'
 import { openReplica } from '../../src/compute/replica/open-replica.ts'
-import { createArena } from '../../src/core/arena.ts'
-import { layoutParameters } from '../../src/core/layout.ts'
-import { median } from '../../src/core/median.ts'
-import { random } from '../../src/core/random.ts'
-import { rawBytes } from '../../src/core/raw-bytes.ts'
+import { rawBytes } from '../../src/core/bytes/raw-bytes.ts'
+import { median } from '../../src/core/math/median.ts'
+import { random } from '../../src/core/math/random.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
+import { createArena } from '../../src/core/vectors/arena.ts'
 
 const { values: options } = parseArgs({
   options: {

@@ -1,15 +1,15 @@
 import { setTimeout as delay, setImmediate as immediate } from 'node:timers/promises'
 import { CommanderError } from 'commander'
 import { errorToData, MurmurError, messageOf } from '../core/errors.ts'
-import { countBuffersAsMemory } from '../core/external-memory.ts'
-import { takeArguments } from '../core/hidden-arguments.ts'
-import { withOperandLast } from './arguments.ts'
-import { terminalOf, withAnswers } from './ask.ts'
-import { runner } from './command.ts'
-import { exitCodeOf, SUCCESS, UNEXPECTED } from './exit-codes.ts'
-import { Interrupt } from './interrupt.ts'
-import { Output } from './output.ts'
+import { countBuffersAsMemory } from '../core/machine/external-memory.ts'
+import { takeArguments } from '../core/machine/hidden-arguments.ts'
+import { runner } from './commands/command.ts'
+import { withOperandLast } from './options/arguments.ts'
 import { createProgram } from './program.ts'
+import { terminalOf, withAnswers } from './terminal/ask.ts'
+import { exitCodeOf, SUCCESS, UNEXPECTED } from './terminal/exit-codes.ts'
+import { Interrupt } from './terminal/interrupt.ts'
+import { Output } from './terminal/output.ts'
 
 /**
  * Milliseconds that a finished command may hold handles open before the process exits anyway: libp2p leaves a timer of a second behind

@@ -1,6 +1,6 @@
 /**
  * The failures that a user or another peer can cause. Callers check `code`, never the message.
- * The command line maps each code to its own exit code (`cli/exit-codes.ts`).
+ * The command line maps each code to its own exit code (`cli/terminal/exit-codes.ts`).
  */
 export type ErrorCode =
   | 'USAGE' // an invalid command-line argument or option

@@ -1,5 +1,5 @@
 import { MurmurError } from '../core/errors.ts'
-import type { ExchangeFailure } from '../core/telemetry.ts'
+import type { ExchangeEvent, ExchangeFailure } from '../core/events/telemetry.ts'
 
 /** Ends an exchange for a reason that no error code says: the partner's refusal, or our own policy. */
 export class ExchangeRefused extends Error {
@@ -36,4 +36,14 @@ export function failureOf(error: unknown): ExchangeFailure {
     default:
       return 'broken'
   }
+}
+
+/** What an exchange came to, as far as it got. */
+export type ExchangeReport = Pick<ExchangeEvent, 'weight' | 'staleness' | 'distance' | 'covered'>
+
+type Known = 'role' | 'id' | 'partner' | 'shard' | 'outcome' | 'ms'
+
+/** Builds the event that reports an exchange. Numbers that are left out are 0. */
+export function exchangeEvent(event: Pick<ExchangeEvent, Known> & Partial<Omit<ExchangeEvent, Known>>): ExchangeEvent {
+  return { type: 'exchange', weight: 0, staleness: 0, distance: 0, bytesSent: 0, bytesReceived: 0, ...event }
 }

@@ -1,5 +1,5 @@
-import type { Clock } from '../core/clock.ts'
-import type { ProcessorTime } from '../core/processor-time.ts'
+import type { ProcessorTime } from '../core/machine/processor-time.ts'
+import type { Clock } from '../core/time/clock.ts'
 import { type Channel, type PeerId, receiveChunks, type TakeChunk } from '../network/transport.ts'
 
 /** What an exchange took of this peer's link and processor. */

@@ -1,8 +1,7 @@
-import type { Clock } from '../core/clock.ts'
 import { discard } from '../core/debug-log.ts'
 import { MurmurError } from '../core/errors.ts'
-import { stopwatch } from '../core/stopwatch.ts'
-import type { ExchangeFailure } from '../core/telemetry.ts'
+import type { ExchangeFailure } from '../core/events/telemetry.ts'
+import { type Clock, stopwatch } from '../core/time/clock.ts'
 import { failureOf } from './failure.ts'
 
 /** Milliseconds between two checks of a peer. */

@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises'
-import { failedTo } from '../core/storage.ts'
+import { failedTo } from '../core/files/storage.ts'
 import { type EventFile, openEventFile } from '../peer/training/report/tensorboard.ts'
 import type { CellSample } from './cell-record.ts'
 

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { MurmurError } from '../core/errors.ts'
-import { saveFile } from '../core/replace-file.ts'
+import { saveFile } from '../core/files/replace-file.ts'
+import { failedTo } from '../core/files/storage.ts'
 import { isMapping } from '../core/settings/merge.ts'
-import { failedTo } from '../core/storage.ts'
 import { requireVersion } from '../core/stored-formats.ts'
 import { type CellRecord, cellRecordSchema } from './cell-record.ts'
 

@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { findDocuments } from '../compute/data/find-documents.ts'
-import { startSha256 } from '../core/sha256.ts'
+import { findDocuments } from '../compute/data/paths/find-documents.ts'
+import { startSha256 } from '../core/bytes/sha256.ts'
 import { dataFiles } from '../run/specification/data-files.ts'
 import type { Program, Settings } from './specification/experiment.ts'
 

@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { systemClock } from '../core/clock.ts'
 import { requireEngine } from '../core/distribution.ts'
+import { systemClock } from '../core/time/clock.ts'
 import type { Override } from '../run/specification/overrides.ts'
 import type { CellRunner } from './cells/cell-runner.ts'
 import type { ExperimentOptions } from './experiment-options.ts'

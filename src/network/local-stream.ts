@@ -1,4 +1,4 @@
-import { abortable } from '../core/abortable.ts'
+import { abortable } from '../core/time/deadline.ts'
 import { type ByteStream, channelBroken } from './byte-stream.ts'
 import { ReceivedBytes } from './received-bytes.ts'
 import type { PeerId } from './transport.ts'

@@ -1,6 +1,6 @@
-import type { Clock } from '../core/clock.ts'
 import { debug, describeFailure, discard } from '../core/debug-log.ts'
-import { findProtocol, findTopic } from '../core/protocols.ts'
+import { findProtocol, findTopic } from '../core/mesh/protocols.ts'
+import type { Clock } from '../core/time/clock.ts'
 import { deriveTransport } from './derived-transport.ts'
 import { ProtocolBytes } from './protocol-bytes.ts'
 import type { Transport } from './transport.ts'

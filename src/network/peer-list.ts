@@ -1,6 +1,6 @@
 import { BlockList, isIP } from 'node:net'
 import { MurmurError } from '../core/errors.ts'
-import { PEER_ID } from '../core/peer-name.ts'
+import { PEER_ID } from '../core/mesh/peer-name.ts'
 import type { AdmissionRequest, AdmissionRule } from './admission.ts'
 import type { PeerId } from './transport.ts'
 

@@ -1,6 +1,6 @@
-import type { Clock } from '../core/clock.ts'
-import { withDeadline } from '../core/deadline.ts'
-import type { Reputation } from '../core/reputation.ts'
+import type { Reputation } from '../core/mesh/reputation.ts'
+import type { Clock } from '../core/time/clock.ts'
+import { withDeadline } from '../core/time/deadline.ts'
 import { request } from './request.ts'
 import type { PeerId, Transport } from './transport.ts'
 

@@ -1,4 +1,4 @@
-import type { WarningReason } from '../core/warnings.ts'
+import type { WarningReason } from '../core/events/warnings.ts'
 /** Something that the user should mend, and that does not stop the transport. */
 export interface NetworkProblem {
   /** A reason from docs/reference/warnings.md, unless the transport is a user's own. */

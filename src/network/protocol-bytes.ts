@@ -1,4 +1,4 @@
-import { findProtocol, type Protocol } from '../core/protocols.ts'
+import { findProtocol, type Protocol } from '../core/mesh/protocols.ts'
 import type { Channel, Transport } from './transport.ts'
 import { watchStreams } from './watch-streams.ts'
 

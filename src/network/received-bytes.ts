@@ -1,4 +1,4 @@
-import { abortable } from '../core/abortable.ts'
+import { abortable } from '../core/time/deadline.ts'
 import type { TakeChunk } from './transport.ts'
 
 /** The memory that a chunk takes besides its bytes. */

@@ -1,7 +1,7 @@
 import type * as z from 'zod'
-import type { Clock } from '../core/clock.ts'
-import { withDeadline } from '../core/deadline.ts'
-import type { Protocol } from '../core/protocols.ts'
+import type { Protocol } from '../core/mesh/protocols.ts'
+import type { Clock } from '../core/time/clock.ts'
+import { withDeadline } from '../core/time/deadline.ts'
 import { receiveMessage, sendMessage } from './messages.ts'
 import type { Channel, ChannelHandler, PeerId, Transport } from './transport.ts'
 

@@ -1,4 +1,4 @@
-import type { Role } from '../core/protocols.ts'
+import type { Role } from '../core/mesh/protocols.ts'
 import { deriveTransport } from './derived-transport.ts'
 import type { Channel, PeerId, Transport } from './transport.ts'
 

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client'
-import { systemClock } from '../core/clock.ts'
+import { systemClock } from '../core/time/clock.ts'
 import { RunAccess } from '../network/access/run-access.ts'
 import { libp2pTransport } from '../network/libp2p/transport.ts'
 import { StatusObserver } from '../network/membership/status-observer.ts'

@@ -1,5 +1,5 @@
 import { isErrorCode } from '../core/errors.ts'
-import { warn } from '../core/telemetry.ts'
+import { warn } from '../core/events/telemetry.ts'
 import { requireRoom } from '../run/specification/peer-limit.ts'
 import { confined } from './connection/boundary.ts'
 import { awaitFirstStep, restartOf, watchSwarm } from './life/beginning.ts'

@@ -1,5 +1,5 @@
-import { type ChatTemplate, plainChat, type TemplateTokens } from '../compute/data/chat-template.ts'
-import { jinjaChat } from '../compute/data/jinja-chat.ts'
+import { type ChatTemplate, plainChat, type TemplateTokens } from '../compute/data/chat/chat-template.ts'
+import { jinjaChat } from '../compute/data/chat/jinja-chat.ts'
 import { invalidModel } from './invalid-model.ts'
 import type { ModelTokens } from './language-model.ts'
 

@@ -1,6 +1,6 @@
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { storageError } from '../core/storage.ts'
+import { storageError } from '../core/files/storage.ts'
 import { splitPaths } from './gguf/split-gguf.ts'
 import { NAMED_TEMPLATES } from './huggingface/folder-template.ts'
 

@@ -1,9 +1,9 @@
-import type { ChatTemplate } from '../compute/data/chat-template.ts'
-import type { Tokenizer } from '../compute/data/tokenizer.ts'
+import type { ChatTemplate } from '../compute/data/chat/chat-template.ts'
+import type { Tokenizer } from '../compute/data/tokenizers/tokenizer.ts'
 import type { SequenceModel } from '../compute/models/model.ts'
 import type { ModelConfig } from '../compute/models/registry.ts'
 import type { SoftPrompt } from '../compute/models/soft-prompt.ts'
-import type { ParameterLayout } from '../core/layout.ts'
+import type { ParameterLayout } from '../core/model/layout.ts'
 import type { MayHoldExpert } from './expert-mark.ts'
 import type { GenerationSettings } from './generation-settings.ts'
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
-import { expandHome } from '../core/expand-home.ts'
+import { expandHome } from '../core/files/home-directory.ts'
 import { formatHubName, type HubName, hasHubPrefix, parseHubName } from './hub/hub-name.ts'
 import type { FetchInit } from './model-progress.ts'
 

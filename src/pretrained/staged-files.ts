@@ -2,9 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { lstat, rm, rmdir } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { discard } from '../core/debug-log.ts'
-import { renameFile } from '../core/rename-file.ts'
-import { temporaryPath } from '../core/replace-file.ts'
-import { failedTo, makeDirectory, storageError, syncDirectory } from '../core/storage.ts'
+import { renameFile, temporaryPath } from '../core/files/replace-file.ts'
+import { failedTo, makeDirectory, storageError, syncDirectory } from '../core/files/storage.ts'
 
 /**
  * Writes files that belong together, all or none. Each goes to a temporary file beside its place, and none replaces its

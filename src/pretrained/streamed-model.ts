@@ -1,7 +1,7 @@
 import { type AdapterChanges, addChange } from '../compute/models/adapter-changes.ts'
 import { tensorOf } from '../compute/models/model-memory.ts'
 import { Scratch } from '../compute/weights/scratch.ts'
-import { layoutParameters, type ParameterLayout } from '../core/layout.ts'
+import { layoutParameters, type ParameterLayout } from '../core/model/layout.ts'
 import type { LanguageModel } from './language-model.ts'
 import { createDescribed, type DescribedModel, loadModel } from './load-model.ts'
 

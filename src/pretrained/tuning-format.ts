@@ -1,8 +1,8 @@
-import { formatOfModel, type TextFormat } from '../compute/data/text-format.ts'
+import { formatOfModel, type TextFormat } from '../compute/data/chat/text-format.ts'
 import { readRange } from '../compute/weights/read-stored.ts'
 import { formatOf, type StoredTensor, storedBytes } from '../compute/weights/stored-tensor.ts'
 import { MurmurError } from '../core/errors.ts'
-import { layoutParameters } from '../core/layout.ts'
+import { layoutParameters } from '../core/model/layout.ts'
 import { createDescribed, type DescribedModel } from './load-model.ts'
 
 /** The rows on each side of a token's row that are compared with it. Unused special tokens lie together. */

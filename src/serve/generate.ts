@@ -1,4 +1,4 @@
-import { type ChatMessage, plainChat } from '../compute/data/chat-template.ts'
+import { type ChatMessage, plainChat } from '../compute/data/chat/chat-template.ts'
 import type { SamplerInit } from '../compute/generate/sampler.ts'
 import { usage } from '../core/errors.ts'
 import { AnswerText, type TextChunk } from './answer/answer-text.ts'

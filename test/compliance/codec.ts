@@ -1,7 +1,7 @@
 import test from 'ava'
 import { MurmurError } from '../../src/core/errors.ts'
-import { random } from '../../src/core/random.ts'
-import { sumOfSquares } from '../../src/core/vector.ts'
+import { random } from '../../src/core/math/random.ts'
+import { sumOfSquares } from '../../src/core/vectors/vector.ts'
 import {
   BOUND_BLOCK,
   boundsLength,

@@ -15,7 +15,7 @@ import { gpt } from '../../src/compute/models/gpt.ts'
 import { llama } from '../../src/compute/models/llama.ts'
 import { mlp } from '../../src/compute/models/mlp.ts'
 import { moduleModel } from '../../src/compute/models/module-model.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { batchOf, images, memoryOf, modelSuite, text } from './models.ts'
 
 type Layer = Parameters<Sequential['add']>[0]

@@ -8,10 +8,10 @@ import type { OptimizerFactory } from '../../src/compute/optim/optimizer.ts'
 import { sgd } from '../../src/compute/optim/sgd.ts'
 import { HostReplica } from '../../src/compute/replica/host-replica.ts'
 import type { Replica } from '../../src/compute/replica/replica.ts'
-import { createArena } from '../../src/core/arena.ts'
-import { layoutParameters } from '../../src/core/layout.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
+import { createArena } from '../../src/core/vectors/arena.ts'
+import { sharedFloats } from '../../src/core/vectors/parameters.ts'
 
 const batchSize = 4
 const steps = 20

@@ -1,10 +1,10 @@
-import { allReduce } from '../../src/exchange/averaging/all-reduce.ts'
-import { choco } from '../../src/exchange/averaging/choco.ts'
-import { dPsgd } from '../../src/exchange/averaging/d-psgd.ts'
-import { diloco } from '../../src/exchange/averaging/diloco.ts'
-import { localSgd } from '../../src/exchange/averaging/local-sgd.ts'
-import { moshpit } from '../../src/exchange/averaging/moshpit.ts'
-import { noloco } from '../../src/exchange/averaging/noloco.ts'
+import { allReduce } from '../../src/exchange/algorithms/all-reduce.ts'
+import { choco } from '../../src/exchange/algorithms/choco.ts'
+import { dPsgd } from '../../src/exchange/algorithms/d-psgd.ts'
+import { diloco } from '../../src/exchange/algorithms/diloco.ts'
+import { localSgd } from '../../src/exchange/algorithms/local-sgd.ts'
+import { moshpit } from '../../src/exchange/algorithms/moshpit.ts'
+import { noloco } from '../../src/exchange/algorithms/noloco.ts'
 import { synchronousSuite } from './synchronous-averager.ts'
 
 synchronousSuite('local SGD', () => localSgd({ every: 10, timeout: 20 }), { exact: true })

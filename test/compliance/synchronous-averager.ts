@@ -1,5 +1,5 @@
 import test from 'ava'
-import { consensusDistance } from '../../src/core/vector.ts'
+import { consensusDistance } from '../../src/core/vectors/vector.ts'
 import type { AveragerFactory, ExchangeOutcome } from '../../src/exchange/averager.ts'
 import { averagingSwarm } from '../support/averaging-pair.ts'
 

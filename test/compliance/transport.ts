@@ -5,7 +5,7 @@ import { text as allText } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ExecutionContext, TestFn } from 'ava'
 import { isErrorCode } from '../../src/core/errors.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import {
   type Channel,
   type ChannelHandler,

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { createArena, simdFor } from '../../src/core/arena.ts'
-import { sharedFloats } from '../../src/core/parameters.ts'
+import { createArena, simdFor } from '../../src/core/vectors/arena.ts'
+import { sharedFloats } from '../../src/core/vectors/parameters.ts'
 import { sameBits, vectorSuite } from './vector.ts'
 
 const arena = createArena()

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto'
 import test from 'ava'
 import { adamw } from '../../src/compute/optim/adamw.ts'
 import { sgd } from '../../src/compute/optim/sgd.ts'
-import { layoutParameters } from '../../src/core/layout.ts'
-import { type Random, random } from '../../src/core/random.ts'
-import { topK } from '../../src/core/top-k.ts'
+import { type Random, random } from '../../src/core/math/random.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
+import { topK } from '../../src/core/vectors/top-k.ts'
 import {
   addScaled,
   allFinite,
@@ -14,7 +14,7 @@ import {
   roughSumOfSquares,
   sumOfSquares,
   triad,
-} from '../../src/core/vector.ts'
+} from '../../src/core/vectors/vector.ts'
 import { addDifference } from '../../src/exchange/aggregation/aggregation-rule.ts'
 import { boundsLength, type Codec } from '../../src/exchange/compression/codec.ts'
 import { float16 } from '../../src/exchange/compression/float16.ts'

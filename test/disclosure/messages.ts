@@ -1,4 +1,4 @@
-import type { CategoryName } from '../../src/core/disclosure-categories.ts'
+import type { CategoryName } from '../../src/core/mesh/disclosure-categories.ts'
 
 // Every field has a category. For a new one, ask what its value is computed from. If a private site must withhold it, its
 // sender asks `Disclosure.allows`, and test/simulation/disclosure.test.ts checks that.

@@ -1,4 +1,4 @@
-import { CATEGORIES, type Category, type CategoryName, maySend } from '../../src/core/disclosure-categories.ts'
+import { CATEGORIES, type Category, type CategoryName, maySend } from '../../src/core/mesh/disclosure-categories.ts'
 
 const CONTENTS: Record<CategoryName, string> = {
   protocol:

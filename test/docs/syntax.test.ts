@@ -1,7 +1,7 @@
 import test from 'ava'
 import type { Command } from 'commander'
-import { Output } from '../../src/cli/output.ts'
 import { createProgram } from '../../src/cli/program.ts'
+import { Output } from '../../src/cli/terminal/output.ts'
 import { blocksOf, commandsOf, guides, isRunnable, pages, proseOf } from './pages.ts'
 
 const output = new Output(process, { json: false, quiet: true })

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import test from 'ava'
-import type { Cost } from '../../src/core/telemetry.ts'
+import type { Cost } from '../../src/core/events/telemetry.ts'
 import type { SwarmState } from '../../src/dashboard/api/state.ts'
 import { answerOf } from '../support/dashboard-requests.ts'
 import { type MurmurProcess, okWith, spawnMurmur } from '../support/murmur-process.ts'

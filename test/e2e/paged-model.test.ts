@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test from 'ava'
-import { MOST_IN_MEMORY } from '../../src/core/long-vector.ts'
-import { rawBytes } from '../../src/core/raw-bytes.ts'
-import { sha256Of } from '../../src/core/sha256.ts'
+import { rawBytes } from '../../src/core/bytes/raw-bytes.ts'
+import { sha256Of } from '../../src/core/bytes/sha256.ts'
+import { MOST_IN_MEMORY } from '../../src/core/vectors/long-vector.ts'
 import {
   type ExternalTrainer,
   externalSpecification,

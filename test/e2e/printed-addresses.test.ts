@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { inOwnNetwork } from '../../src/cli/chaos/own-network.ts'
+import { inOwnNetwork } from '../../src/tasks/chaos/own-network.ts'
 import { optional } from '../support/prerequisites.ts'
 
 const program = fileURLToPath(import.meta.resolve('../support/invitations-in-namespace.ts'))

@@ -1,6 +1,6 @@
 import { copyFile } from 'node:fs/promises'
 import test from 'ava'
-import { layoutParameters } from '../../src/core/layout.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
 import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { readRunSpecification, runPaths } from '../../src/run/checkpoint/run-directory.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'ava'
-import type { QuantizedModel } from '../../src/cli/quantize/quantize-model.ts'
+import type { QuantizedModel } from '../../src/tasks/shrink/quantize-model.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'

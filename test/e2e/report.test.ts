@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import type { RunReport } from '../../src/core/run-report.ts'
+import type { RunReport } from '../../src/core/events/run-report.ts'
 import { hashOfModel } from '../../src/peer/training/report/scorecard.ts'
 import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
 import { findChromium, launchChromium } from '../support/browser.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '../../src/core/random.ts'
+import type { Random } from '../../src/core/math/random.ts'
 import { parseJson } from '../../src/network/messages.ts'
 import { MAX_MESSAGE_BYTES } from '../../src/network/transport.ts'
 

@@ -1,5 +1,5 @@
 import { keyTree } from '../../src/core/settings/key-tree.ts'
-import { createAverager } from '../../src/exchange/averaging/registry.ts'
+import { createAverager } from '../../src/exchange/algorithms/registry.ts'
 import type { RunSpecification } from '../../src/run/specification/schema.ts'
 import { mixedTextFile } from '../support/mixed-text.ts'
 import { tinySpecification } from '../support/swarm-in-process.ts'

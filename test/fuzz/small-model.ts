@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { withDeadline } from '../../src/core/deadline.ts'
-import type { Received } from '../../src/core/partial-file.ts'
+import type { Received } from '../../src/core/files/partial-file.ts'
+import { withDeadline } from '../../src/core/time/deadline.ts'
 import type { PeerId } from '../../src/network/transport.ts'
 import { fetchModel } from '../../src/peer/transfer/models/fetch-model.ts'
 import type { ServedFile } from '../../src/peer/transfer/models/serve-models.ts'

@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/core/clock.ts'
-import { type Random, uuid } from '../../src/core/random.ts'
+import { type Random, uuid } from '../../src/core/math/random.ts'
+import type { Clock } from '../../src/core/time/clock.ts'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { parseJson } from '../../src/network/messages.ts'
 import type { Channel, PeerId, Transport } from '../../src/network/transport.ts'

@@ -1,4 +1,4 @@
-import { type Random, random } from '../../src/core/random.ts'
+import { type Random, random } from '../../src/core/math/random.ts'
 
 // The life of a run, as plain data. Times are virtual seconds, and sites are named by letters.
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../src/core/clock.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import type { Clock } from '../../src/core/time/clock.ts'
 import type { ExternalTrainer, LoopListener } from '../../src/peer/external/external-trainer.ts'
 import { MARKS, MATRIX, RATE, SLOPE, startingModel, TARGET, tensorsOf } from './model.ts'
 

@@ -1,4 +1,4 @@
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 
 // The model of a life, made so that any copy of it shows how it was trained. Lengths are whole quantization blocks, so checkpoints have no padding.
 

@@ -1,4 +1,4 @@
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import type { Life } from './life.ts'
 
 const HOUR = 3600

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { layoutParameters } from '../../src/core/layout.ts'
+import { layoutParameters } from '../../src/core/model/layout.ts'
 import { adapterStep, chat } from '../support/adapter-step.ts'
 import { fileWith, folderWith } from '../support/data-files.ts'
 import { ggufFile } from '../support/gguf-file.ts'

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import test from 'ava'
 import { ALGORITHM_NAMES, traitsOf } from '../../src/core/combinations/algorithms.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { openRule } from '../../src/peer/starting/setup/open-rule.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../src/run/specification/resolve-defaults.ts'

@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { Output } from '../../src/cli/output.ts'
 import { createProgram } from '../../src/cli/program.ts'
+import { Output } from '../../src/cli/terminal/output.ts'
 import { needs } from '../support/prerequisites.ts'
 
 const units = globSync(join(import.meta.dirname, '../../deploy/systemd/*'))

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../src/core/random.ts'
-import { addScaled, consensusDistance } from '../../src/core/vector.ts'
+import { random } from '../../src/core/math/random.ts'
+import { addScaled, consensusDistance } from '../../src/core/vectors/vector.ts'
 import { BOUND_BLOCK, boundsLength } from '../../src/exchange/compression/codec.ts'
 import { int8 } from '../../src/exchange/compression/int8.ts'
 import { halfCorrection } from '../../src/exchange/pairing/correction.ts'

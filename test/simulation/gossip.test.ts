@@ -1,6 +1,6 @@
 import test from 'ava'
-import { consensusDistance } from '../../src/core/vector.ts'
-import { pairwiseGossip } from '../../src/exchange/averaging/pairwise-gossip.ts'
+import { consensusDistance } from '../../src/core/vectors/vector.ts'
+import { pairwiseGossip } from '../../src/exchange/algorithms/pairwise-gossip.ts'
 import { averagingSwarm, conserved, relativeDrift } from '../support/averaging-pair.ts'
 
 test('16 peers reach consensus at the rate of random pairs, over the protocol', async t => {

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { LOGS } from '../../src/core/log-counts.ts'
-import { median } from '../../src/core/median.ts'
+import { LOGS } from '../../src/core/events/log-counts.ts'
+import { median } from '../../src/core/math/median.ts'
 import { Roster } from '../../src/peer/sites/roster.ts'
 import { PeerModelTracker } from '../../src/peer/sites/versions/peer-model-tracker.ts'
 import { findingsOf } from '../lives/checks.ts'

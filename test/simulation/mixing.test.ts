@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../src/core/random.ts'
-import { addScaled, consensusDistance } from '../../src/core/vector.ts'
+import { random } from '../../src/core/math/random.ts'
+import { addScaled, consensusDistance } from '../../src/core/vectors/vector.ts'
 import { boundsLength, type Codec } from '../../src/exchange/compression/codec.ts'
 import { codecs } from '../../src/exchange/compression/codecs.ts'
 import { halfCorrection } from '../../src/exchange/pairing/correction.ts'

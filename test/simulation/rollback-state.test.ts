@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { Clock } from '../../src/core/clock.ts'
+import type { Clock } from '../../src/core/time/clock.ts'
 import type { KeptSiteState } from '../../src/run/checkpoint/checkpoint-store.ts'
 import type { Fault, Life } from '../lives/life.ts'
 import { Play } from '../lives/play.ts'

@@ -1,6 +1,6 @@
 import test from 'ava'
 import type { PeerTrainer } from '../../src/compute/trainer/trainer.ts'
-import { silentTelemetry } from '../../src/core/telemetry.ts'
+import { silentTelemetry } from '../../src/core/events/telemetry.ts'
 import type { AveragerFactory, LastStep } from '../../src/exchange/averager.ts'
 import { RuleState } from '../../src/exchange/averaging/rule-state.ts'
 import { synchronousAverager } from '../../src/exchange/averaging/synchronous-rule.ts'

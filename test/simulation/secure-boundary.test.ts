@@ -1,6 +1,6 @@
 import test from 'ava'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
-import { rawBytes } from '../../src/core/raw-bytes.ts'
+import { rawBytes } from '../../src/core/bytes/raw-bytes.ts'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { memoryNetwork } from '../../src/network/memory.ts'
 import type { Transport } from '../../src/network/transport.ts'

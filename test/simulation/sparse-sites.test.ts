@@ -1,5 +1,5 @@
 import ava, { type ExecutionContext } from 'ava'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { SPARSE_PROTOCOL } from '../../src/exchange/sparse/protocol.ts'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { deriveChannel } from '../support/derive-channel.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { ExchangeEvent, Recorded } from '../../src/core/telemetry.ts'
+import type { ExchangeEvent, Recorded } from '../../src/core/events/telemetry.ts'
 import { tinySpecification } from '../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../support/tiny-text.ts'
 import { trainVirtualSwarm } from '../support/virtual-swarm.ts'

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { gpt } from '../../src/compute/models/gpt.ts'
 import { mixtureOf } from '../../src/compute/models/registry.ts'
-import { layoutModel } from '../../src/core/expert-layout.ts'
+import { layoutModel } from '../../src/core/model/shard-layout.ts'
 import { tinySpecification } from '../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../support/tiny-text.ts'
 import { trainVirtualSwarm } from '../support/virtual-swarm.ts'

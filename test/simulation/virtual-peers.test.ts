@@ -1,5 +1,5 @@
 import test from 'ava'
-import { consensusDistance } from '../../src/core/vector.ts'
+import { consensusDistance } from '../../src/core/vectors/vector.ts'
 import { emptySwarm, observe } from '../../src/dashboard/timeline/swarm-record.ts'
 import { thresholdsFor } from '../../src/dashboard/view/alerts.ts'
 import { swarmState } from '../../src/dashboard/view/swarm-state.ts'

@@ -1,5 +1,5 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import { createArena, simdFor, type VectorLocation } from '../../src/core/arena.ts'
+import { createArena, simdFor, type VectorLocation } from '../../src/core/vectors/arena.ts'
 
 /** Another thread of an arena: adds 1 to the given vector and answers with a new one of as many twos. */
 const arena = createArena(workerData)

@@ -1,4 +1,4 @@
-import { type Clock, systemClock } from '../../src/core/clock.ts'
+import { type Clock, systemClock } from '../../src/core/time/clock.ts'
 
 /** The longest that a process takes between two looks at the clock while the machine lets it run. */
 const AWAKE_MS = 100

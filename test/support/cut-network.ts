@@ -3,11 +3,11 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { LinkProxy } from '../../src/cli/chaos/link-proxy.ts'
-import { NamespaceSites } from '../../src/cli/chaos/namespace-sites.ts'
-import { ShapedLinks } from '../../src/cli/chaos/shaped-links.ts'
-import { systemClock } from '../../src/core/clock.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { systemClock } from '../../src/core/time/clock.ts'
+import { LinkProxy } from '../../src/tasks/chaos/link-proxy.ts'
+import { NamespaceSites } from '../../src/tasks/chaos/namespace-sites.ts'
+import { ShapedLinks } from '../../src/tasks/chaos/shaped-links.ts'
 
 // Runs in a network of its own. Process `a` writes to `b`, which answers with the same; prints who called, and what `a` heard while
 // each direction was cut, and afterwards.

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientRequest, type IncomingMessage, request } from 'node:http'
 import type { ExecutionContext } from 'ava'
-import { type Clock, systemClock } from '../../src/core/clock.ts'
+import { type Clock, systemClock } from '../../src/core/time/clock.ts'
 import type { StreamEvents } from '../../src/dashboard/api/stream.ts'
 import type { MetricsPage } from '../../src/dashboard/metrics/metrics-page.ts'
 import { RunsDirectory } from '../../src/dashboard/runs/runs-directory.ts'

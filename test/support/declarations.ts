@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { declarations } from '../../src/core/protocols.ts'
+import { declarations } from '../../src/core/mesh/protocols.ts'
 
 /** Loads every module that declares a protocol or topic. */
 export async function allDeclarations(): Promise<ReturnType<typeof declarations>> {

@@ -1,5 +1,5 @@
-import { random } from '../../src/core/random.ts'
-import { VirtualTime } from '../../src/core/virtual-time.ts'
+import { random } from '../../src/core/math/random.ts'
+import { VirtualTime } from '../../src/core/time/virtual-time.ts'
 import { DisturbedLinks } from '../../src/network/simulation/disturbed-links.ts'
 import { createLinks, type LinksInit } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'

@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
-import type { ExchangeEvent, Recorded, TelemetryEvent } from '../../src/core/telemetry.ts'
+import type { ExchangeEvent, Recorded, TelemetryEvent } from '../../src/core/events/telemetry.ts'
 
 /** Builds one peer's events as they would have been recorded, its time moved on by what takes time. */
 export class RecordedPeer {

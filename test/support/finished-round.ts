@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises'
-import { sharedFloats } from '../../src/core/parameters.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { sharedFloats } from '../../src/core/vectors/parameters.ts'
 import { writeCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
 import type { RunPaths } from '../../src/run/checkpoint/run-directory.ts'
 import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'

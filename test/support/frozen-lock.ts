@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { thisProcess } from '../../src/core/lock-owner.ts'
+import { thisProcess } from '../../src/core/files/lock-owner.ts'
 
 /** Writes the lock of a process that exists, but renews nothing. */
 export async function frozenLock(path: string): Promise<void> {

@@ -1,6 +1,6 @@
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Recorded, TelemetryEvent } from '../../src/core/telemetry.ts'
+import type { Recorded, TelemetryEvent } from '../../src/core/events/telemetry.ts'
 import { exchangeEvent, stepEvent } from '../unit/run/records/events.ts'
 
 const PEERS = ['anna', 'ben', 'cleo']

@@ -4,7 +4,6 @@
  */
 import { execFileSync } from 'node:child_process'
 import os, { networkInterfaces } from 'node:os'
-import { SYSTEM_PROGRAMS } from '../../src/cli/chaos/namespace-sites.ts'
 import { createBootstrapNode } from '../../src/network/libp2p/bootstrap-node.ts'
 import { type Libp2pTransportInit, libp2pTransport } from '../../src/network/libp2p/transport.ts'
 import { statusTopic } from '../../src/network/membership/membership.ts'
@@ -15,6 +14,7 @@ import { serveRun } from '../../src/peer/connection/run-protocol.ts'
 import { type Invitation, parseInvitation } from '../../src/run/access/invitation.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'
+import { SYSTEM_PROGRAMS } from '../../src/tasks/chaos/namespace-sites.ts'
 import { until } from './until.ts'
 
 if (Object.keys(networkInterfaces()).length > 0) throw new Error('Expected an empty network namespace')

@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/core/clock.ts'
+import type { Clock } from '../../src/core/time/clock.ts'
 import { statusTopic } from '../../src/network/membership/membership.ts'
 import { encodeStatus, STATUS_VERSION, type Status } from '../../src/network/membership/status.ts'
 import type { Transport } from '../../src/network/transport.ts'

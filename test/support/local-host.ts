@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
-import { type ParameterHost, type Stamp, sharedFloats } from '../../src/core/parameters.ts'
-import type { Random } from '../../src/core/random.ts'
+import type { Random } from '../../src/core/math/random.ts'
+import { type ParameterHost, type Stamp, sharedFloats } from '../../src/core/vectors/parameters.ts'
 
 /**
  * A trainer without a model: each step adds noise to the parameters. It keeps account of what its own steps changed, so

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRouter } from '../../src/compute/trainer/open-run.ts'
 import type { TrainerConfig } from '../../src/compute/trainer/trainer-config.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { tinyText } from './tiny-text.ts'
 
 /** Sums such as `36+7=43;`, which no reader takes for the words of `tinyText`. */

@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events'
 import { PassThrough } from 'node:stream'
-import { runner } from '../../src/cli/command.ts'
-import { Interrupt } from '../../src/cli/interrupt.ts'
-import { Output } from '../../src/cli/output.ts'
+import { runner } from '../../src/cli/commands/command.ts'
 import { createProgram } from '../../src/cli/program.ts'
+import { Interrupt } from '../../src/cli/terminal/interrupt.ts'
+import { Output } from '../../src/cli/terminal/output.ts'
 
 interface Printed {
   stdout: string

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import type { ExecutionContext } from 'ava'
-import type { Recorded, TelemetryEvent } from '../../src/core/telemetry.ts'
+import type { Recorded, TelemetryEvent } from '../../src/core/events/telemetry.ts'
 import { bundledSource } from './bundled-source.ts'
 import { GC_OPTIONS } from './gc-options.ts'
 

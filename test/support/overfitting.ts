@@ -1,4 +1,4 @@
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { fileWith } from './data-files.ts'
 
 /** Random letters. A model learns their frequencies at once, and after that can only memorize. */

@@ -1,4 +1,4 @@
-import { systemClock } from '../../src/core/clock.ts'
+import { systemClock } from '../../src/core/time/clock.ts'
 
 /**
  * Makes the waits of this process ten times as long. A peer that leaves has ten seconds for its last checkpoint, because somebody waits at the

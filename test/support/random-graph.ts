@@ -1,6 +1,6 @@
 import { GraphBuilder } from '../../src/compute/engine/builder.ts'
 import { type Graph, graphInputs, sizeOf, type Value } from '../../src/compute/engine/graph.ts'
-import type { Random } from '../../src/core/random.ts'
+import type { Random } from '../../src/core/math/random.ts'
 
 /**
  * A graph of the operations that loops compute, among others, and values for its inputs. Its matrices are often square, and its values

@@ -1,8 +1,8 @@
 import type { SequenceModel } from '../../src/compute/models/model.ts'
 import { createModel, type ModelConfig } from '../../src/compute/models/registry.ts'
-import { createArena } from '../../src/core/arena.ts'
-import { layoutParameters, type ParameterLayout } from '../../src/core/layout.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { layoutParameters, type ParameterLayout } from '../../src/core/model/layout.ts'
+import { createArena } from '../../src/core/vectors/arena.ts'
 
 interface RandomLanguageModel {
   model: SequenceModel

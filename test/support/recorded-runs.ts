@@ -1,5 +1,5 @@
-import { systemClock } from '../../src/core/clock.ts'
-import type { Recorded } from '../../src/core/telemetry.ts'
+import type { Recorded } from '../../src/core/events/telemetry.ts'
+import { systemClock } from '../../src/core/time/clock.ts'
 import { LiveSource } from '../../src/dashboard/sources/live-source.ts'
 import type { ShownSpecification } from '../../src/dashboard/sources/shown-specification.ts'
 import { RunView } from '../../src/dashboard/view/run-view.ts'

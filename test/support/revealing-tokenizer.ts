@@ -1,5 +1,4 @@
-import { byteAlphabet } from '../../src/compute/data/byte-alphabet.ts'
-import type { TokenizerJson } from '../../src/compute/data/tokenizer-json.ts'
+import { byteAlphabet, type TokenizerJson } from '../../src/compute/data/tokenizers/tokenizer-json.ts'
 
 interface Steps {
   normalizer?: object

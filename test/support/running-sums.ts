@@ -1,4 +1,4 @@
-import type { BlockStep, LentBlocks } from '../../src/core/lent-blocks.ts'
+import type { BlockStep, LentBlocks } from '../../src/core/model/lent-blocks.ts'
 
 /** Stands for the blocks of a model: the state of each token becomes the sum of all up to it, so what is kept of them counts. */
 export class RunningSums implements LentBlocks {

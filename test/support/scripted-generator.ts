@@ -1,11 +1,11 @@
-import { byteTokenizer } from '../../src/compute/data/byte-tokenizer.ts'
+import { byteTokenizer } from '../../src/compute/data/tokenizers/byte-tokenizer.ts'
 import type {
   GeneratedToken,
   GenerationInit,
   ReviewedToken,
   TokenGenerator,
 } from '../../src/compute/generate/token-generator.ts'
-import { abortable } from '../../src/core/abortable.ts'
+import { abortable } from '../../src/core/time/deadline.ts'
 
 /** Writes what a test tells it to, a byte a token. It waits at each `|` of the text until it may go on or is stopped, and guesses after a `~`. */
 export class ScriptedGenerator implements TokenGenerator {

@@ -1,4 +1,4 @@
-import { byteTokenizer } from '../../src/compute/data/byte-tokenizer.ts'
+import { byteTokenizer } from '../../src/compute/data/tokenizers/byte-tokenizer.ts'
 import type { Answerer, LargerModels, RemoteToken, Review } from '../../src/compute/generate/larger-models.ts'
 import type { GenerationInit } from '../../src/compute/generate/token-generator.ts'
 import { ScriptedGenerator } from './scripted-generator.ts'

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import { runCell } from '../../src/experiment/cells/run-cell.ts'
 import { computeExperiment } from '../../src/experiment/compute-experiment.ts'
 import { renderSummary } from '../../src/experiment/report/write-report.ts'

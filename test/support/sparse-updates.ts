@@ -1,5 +1,5 @@
-import { systemClock } from '../../src/core/clock.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { systemClock } from '../../src/core/time/clock.ts'
 import { sketchesLength } from '../../src/exchange/sparse/change-sample.ts'
 import { lengthOf, type Range } from '../../src/exchange/sparse/ranges.ts'
 import { Selector } from '../../src/exchange/sparse/selection.ts'

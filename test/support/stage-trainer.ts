@@ -3,7 +3,7 @@ import { openRun } from '../../src/compute/trainer/open-run.ts'
 import { type ShardTrainerInit, shardTrainer } from '../../src/compute/trainer/shard-trainer.ts'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
 import type { TrainerConfig } from '../../src/compute/trainer/trainer-config.ts'
-import { createArena } from '../../src/core/arena.ts'
+import { createArena } from '../../src/core/vectors/arena.ts'
 
 /** The trainer of one stage or slice, in this thread, on any clock. */
 export async function stageTrainer(

@@ -1,4 +1,4 @@
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 
 /** Words, runs of white space of all kinds, numbers and marks, in many alphabets. */
 export function strangeText(length: number): string {

@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
-import { random } from '../../src/core/random.ts'
-import type { ExchangeFailure, Recorded } from '../../src/core/telemetry.ts'
+import type { ExchangeFailure, Recorded } from '../../src/core/events/telemetry.ts'
+import { random } from '../../src/core/math/random.ts'
 
 const SWARM_BEGIN = 1_700_000_000_000
 

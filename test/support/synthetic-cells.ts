@@ -1,4 +1,4 @@
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 import type { CellRecord, CellSample, Conditions } from '../../src/experiment/cell-record.ts'
 import type { ReportSpecification } from '../../src/experiment/report/report-specification.ts'
 

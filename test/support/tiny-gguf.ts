@@ -1,7 +1,7 @@
 import { gpt } from '../../src/compute/models/gpt.ts'
 import { llama } from '../../src/compute/models/llama.ts'
-import { layoutParameters, type ParameterLayout } from '../../src/core/layout.ts'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
+import { layoutParameters, type ParameterLayout } from '../../src/core/model/layout.ts'
 import type { GgufContent } from './gguf-file.ts'
 import { tinyTokenizerJson } from './tiny-tokenizer.ts'
 

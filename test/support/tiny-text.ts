@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { random } from '../../src/core/random.ts'
+import { random } from '../../src/core/math/random.ts'
 
 const WORDS = 'starlings turn as one without a leader while each bird watches only seven neighbours'.split(' ')
 

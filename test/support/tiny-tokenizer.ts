@@ -1,4 +1,4 @@
-import { byteLevelJson } from '../../src/compute/data/tokenizer-json.ts'
+import { byteLevelJson } from '../../src/compute/data/tokenizers/tokenizer-json.ts'
 
 /** Merges of the words of `tinyText`, the shortest first. */
 const MERGED = [

@@ -1,6 +1,6 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ChatTemplate } from '../../src/compute/data/chat-template.ts'
+import type { ChatTemplate } from '../../src/compute/data/chat/chat-template.ts'
 import { streamAdapted } from '../../src/run/adapters/adapted-model.ts'
 import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { folderWith, inputs, jsonl } from './data-files.ts'

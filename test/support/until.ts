@@ -1,4 +1,4 @@
-import { systemClock } from '../../src/core/clock.ts'
+import { systemClock } from '../../src/core/time/clock.ts'
 
 /** Resolves once a condition is true that nothing announces, such as a file of another process. Leaves the processor to others. */
 export async function until(condition: () => Promise<boolean>): Promise<void> {

@@ -1,7 +1,7 @@
 // The production membership code without a model. An exchange is an empty stream to a random member, reported in the next status.
-import { collectGarbage } from '../../../src/core/collect-garbage.ts'
-import { random } from '../../../src/core/random.ts'
-import { VirtualTime } from '../../../src/core/virtual-time.ts'
+import { collectGarbage } from '../../../src/core/machine/collect-garbage.ts'
+import { random } from '../../../src/core/math/random.ts'
+import { VirtualTime } from '../../../src/core/time/virtual-time.ts'
 import { deriveTransport } from '../../../src/network/derived-transport.ts'
 import { Membership } from '../../../src/network/membership/membership.ts'
 import { createLinks } from '../../../src/network/simulation/links.ts'

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
 import type { AuditEntry } from '../../run/audit/verify-audit.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { formatCount } from '../format.ts'
+import { formatCount } from '../../tasks/format.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 /** Adds `murmur audit`, with its subcommands `verify` and `show`. */
 export function addAudit(program: Command, run: Runner): void {

@@ -2,16 +2,17 @@ import { availableParallelism } from 'node:os'
 import { type Command, Option } from 'commander'
 import type { BenchmarkPreset } from '../../compute/engine/benchmark.ts'
 import { tracedBackends } from '../../compute/engine/engine.ts'
-import { bytes, integer, number } from '../arguments.ts'
-import type { ExchangeTimes } from '../bench/benchmark-exchange.ts'
-import type { FinetuneBenchmarkInit } from '../bench/benchmark-finetune.ts'
-import type { GenerateBenchmarkInit } from '../bench/benchmark-generate.ts'
-import type { PartsBenchmarkInit } from '../bench/benchmark-parts.ts'
-import { generatePresets } from '../bench/generate-presets.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { MOST_THREADS, weightsOption } from '../compute-options.ts'
-import { formatBytes, formatCount, formatPercent } from '../format.ts'
-import { table } from '../table.ts'
+import type { ExchangeTimes } from '../../tasks/bench/benchmark-exchange.ts'
+import type { FinetuneBenchmarkInit } from '../../tasks/bench/benchmark-finetune.ts'
+import type { GenerateBenchmarkInit } from '../../tasks/bench/benchmark-generate.ts'
+import type { PartsBenchmarkInit } from '../../tasks/bench/benchmark-parts.ts'
+import { generatePresets } from '../../tasks/bench/generate-presets.ts'
+import { formatBytes, formatCount, formatPercent } from '../../tasks/format.ts'
+import { bytes, integer, number } from '../options/arguments.ts'
+import { MOST_THREADS, weightsOption } from '../options/compute-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { table } from '../terminal/table.ts'
+import { addCommand, type Runner } from './command.ts'
 
 /** Adds `murmur bench`, with a subcommand for each benchmark. */
 export function addBench(program: Command, run: Runner): void {
@@ -95,8 +96,8 @@ function addBenchFinetune(bench: Command, run: Runner): void {
 type FinetuneOptions = Omit<FinetuneBenchmarkInit, 'threads'> & { base: string; threads?: number }
 
 async function benchFinetune(context: CommandContext, options: FinetuneOptions): Promise<void> {
-  const { baseFile, benchmarkFinetune } = await import('../bench/benchmark-finetune.ts')
-  const { showFetching } = await import('../progress/fetching.ts')
+  const { baseFile, benchmarkFinetune } = await import('../../tasks/bench/benchmark-finetune.ts')
+  const { showFetching } = await import('../../tasks/show-progress.ts')
   const { output, signal } = context
   const { base, threads = availableParallelism() } = options
   const path = await showFetching(context, init => baseFile(base, init))
@@ -125,7 +126,7 @@ function addBenchGenerate(bench: Command, run: Runner): void {
 }
 
 async function benchGenerate({ output, signal }: CommandContext, options: GenerateBenchmarkInit): Promise<void> {
-  const { benchmarkGenerate } = await import('../bench/benchmark-generate.ts')
+  const { benchmarkGenerate } = await import('../../tasks/bench/benchmark-generate.ts')
   const { preset, weights, threads } = options
   output.line(`Generating with ${preset} in ${weights} on ${threads === 1 ? 'one thread' : `${threads} threads`}`)
   const result = await benchmarkGenerate({ preset, weights, threads }, signal)
@@ -168,7 +169,7 @@ async function benchExchange(
   { output, signal }: CommandContext,
   { parameters, ...options }: ExchangeOptions,
 ): Promise<void> {
-  const { benchmarkExchange } = await import('../bench/benchmark-exchange.ts')
+  const { benchmarkExchange } = await import('../../tasks/bench/benchmark-exchange.ts')
   const peers = Number(options.peers)
   output.line(`Exchanging ${parameters} parameters between ${peers} processes`)
   const results = new Map<string, ExchangeTimes>()
@@ -222,7 +223,7 @@ function addBenchParts(bench: Command, run: Runner): void {
 }
 
 async function benchParts({ output, signal }: CommandContext, options: PartsOptions): Promise<void> {
-  const { benchmarkParts } = await import('../bench/benchmark-parts.ts')
+  const { benchmarkParts } = await import('../../tasks/bench/benchmark-parts.ts')
   const { slices, stages = 2, preset, bandwidth, latency } = options
   const division = slices ? ({ kind: 'slice', count: slices } as const) : ({ kind: 'stage', count: stages } as const)
   const { kind, count } = division
@@ -267,7 +268,7 @@ function addBenchVector(bench: Command, run: Runner): void {
 }
 
 async function benchVector({ output, signal }: CommandContext, { values }: VectorOptions): Promise<void> {
-  const { benchmarkVector } = await import('../bench/benchmark-vector.ts')
+  const { benchmarkVector } = await import('../../tasks/bench/benchmark-vector.ts')
   output.line(`Timing loops over vectors of ${values} values`)
   const result = await benchmarkVector(values, signal)
   output.result(result, () => {

@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { acceptExposureOption } from '../consent-options.ts'
-import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
-import { addPlaceOptions, addSwarmOptions, type PeerOptions } from '../peer-options.ts'
-import { addLeadOptions } from '../rounds/round-options.ts'
+import { addPlaceOptions, addSwarmOptions, type PeerOptions } from '../options/peer-options.ts'
+import { acceptExposureOption } from '../options/privacy-options.ts'
+import { addLeadOptions } from '../options/round-options.ts'
+import { addDashboardOption, type DashboardOption } from '../options/server-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addBridge(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -19,6 +20,6 @@ export function addBridge(program: Command, run: Runner): void {
 }
 
 async function bridge(context: CommandContext, options: PeerOptions & DashboardOption): Promise<void> {
-  const { runBridge } = await import('../bridge/run-bridge.ts')
+  const { runBridge } = await import('../sessions/run-bridge.ts')
   await runBridge(context, options)
 }

@@ -1,11 +1,12 @@
 import { rm } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { listSome } from '../../compute/data/files/invalid-data.ts'
-import { failedTo } from '../../core/storage.ts'
+import { failedTo } from '../../core/files/storage.ts'
 import { trainerFolders } from '../../run/model/trainer-folders.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { formatBytes } from '../format.ts'
-import { table } from '../table.ts'
+import { formatBytes } from '../../tasks/format.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { table } from '../terminal/table.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addCache(program: Command, run: Runner): void {
   addCommand(program, {
@@ -28,7 +29,7 @@ async function cache(
   { remove = false }: { remove?: boolean },
   paths: string[],
 ): Promise<void> {
-  const { cachedCopies } = await import('../../compute/data/cached-copies.ts')
+  const { cachedCopies } = await import('../../compute/data/tokens/cached-copies.ts')
   const directory = trainerFolders().cache
   const copies = await cachedCopies(directory, paths)
   for (const { path } of remove ? copies : []) await rm(path, { force: true }).catch(failedTo('remove', path))

@@ -2,14 +2,15 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
-import { integer, number } from '../arguments.ts'
-import type { ResourceTrend } from '../chaos/resource-trend.ts'
-import type { ChaosOutcome } from '../chaos/run-chaos.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { fetchModels } from '../fetch-models.ts'
-import { formatPercent } from '../format.ts'
-import { setOption } from '../setting-options.ts'
-import { pairs } from '../table.ts'
+import type { ResourceTrend } from '../../tasks/chaos/resource-trend.ts'
+import type { ChaosOutcome } from '../../tasks/chaos/run-chaos.ts'
+import { formatPercent } from '../../tasks/format.ts'
+import { fetchModels } from '../../tasks/models/fetch-models.ts'
+import { integer, number } from '../options/arguments.ts'
+import { setOption } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { pairs } from '../terminal/table.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface ChaosOptions {
   seed: number
@@ -52,7 +53,7 @@ export function addChaos(program: Command, run: Runner): void {
 }
 
 async function chaos(context: CommandContext, options: ChaosOptions, path: string | undefined): Promise<void> {
-  const { moveToOwnNetwork } = await import('../chaos/own-network.ts')
+  const { moveToOwnNetwork } = await import('../../tasks/chaos/own-network.ts')
   const { loadSpecification } = await import('../../run/specification/load.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { seed, minutes, peers, every, set = [], baseline, finish = false, directory } = options
@@ -63,11 +64,11 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const given = locateFiles(written, { path, overrides }, context.output)
   const fetched = await fetchModels(context, given, { path, overrides }) // while the Hub is in reach
   await moveToOwnNetwork(context.interrupt)
-  const { runChaos } = await import('../chaos/run-chaos.ts')
+  const { runChaos } = await import('../../tasks/chaos/run-chaos.ts')
   const { identifyFiles } = await import('../../run/opening/identify-files.ts')
   const { runId } = await import('../../run/specification/run-id.ts')
-  const { readBaseline } = await import('../chaos/baseline.ts')
-  const { newDirectory } = await import('../new-directory.ts')
+  const { readBaseline } = await import('../../tasks/chaos/baseline.ts')
+  const { newDirectory } = await import('../../tasks/output-files.ts')
   const identified = await identifyFiles(fetched, '.', context.signal, { isStored: !fetched.base })
   const specification = { ...identified, data: { ...identified.data, partitions: peers } }
   const known = baseline === undefined ? undefined : await readBaseline(baseline, { run: runId(specification), peers })

@@ -1,10 +1,11 @@
 import { type Command, Option } from 'commander'
 import { weightFormats } from '../../compute/decoder/weight-format.ts'
 import { commandName } from '../../core/command-name.ts'
-import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import type { ArmOptions } from '../compare/run-arms.ts'
-import { addComputeOptions } from '../compute-options.ts'
+import type { ArmOptions } from '../../tasks/compare/run-arms.ts'
+import { integer } from '../options/arguments.ts'
+import { addComputeOptions } from '../options/compute-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addCompare(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -33,11 +34,11 @@ export function addCompare(program: Command, run: Runner): void {
 
 async function compare(context: CommandContext, options: ArmOptions, given: string): Promise<void> {
   const path = await (await import('../../run/checkpoint/continued-run.ts')).chosenRun(given)
-  const { runArms } = await import('../compare/run-arms.ts')
-  const { ARM_LEGEND, armTables } = await import('../compare/arm-comparison.ts')
-  const { armPath } = await import('../compare/arm-store.ts')
-  const { SHARED_ROWS } = await import('../report/report-text.ts')
-  const { table } = await import('../table.ts')
+  const { runArms } = await import('../../tasks/compare/run-arms.ts')
+  const { ARM_LEGEND, armTables } = await import('../../tasks/compare/arm-comparison.ts')
+  const { armPath } = await import('../../tasks/compare/arm-store.ts')
+  const { SHARED_ROWS } = await import('../../tasks/facts/report-text.ts')
+  const { table } = await import('../terminal/table.ts')
   const arms = await runArms(context, path, options)
   const paths = { alone: armPath(path, 'alone'), together: given, personal: armPath(path, 'personal') }
   context.output.result({ ...arms, paths }, () =>

@@ -1,7 +1,8 @@
 import type { Command } from 'commander'
-import { integer } from '../arguments.ts'
-import { healthOption, waitTimeoutOption } from '../cluster-options.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { integer } from '../options/arguments.ts'
+import { healthOption, waitTimeoutOption } from '../options/cluster-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface DashboardOptions {
   port?: number
@@ -35,6 +36,6 @@ export function addDashboard(program: Command, run: Runner): void {
 }
 
 async function dashboard(context: CommandContext, options: DashboardOptions, where: string | undefined): Promise<void> {
-  const { showDashboard } = await import('../dashboard/show-dashboard.ts')
+  const { showDashboard } = await import('../sessions/show-dashboard.ts')
   await showDashboard(context, where, options)
 }

@@ -1,10 +1,11 @@
 import type { Command } from 'commander'
-import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import type { PreviewOptions } from '../data/preview-data.ts'
-import { addRedactionOptions } from '../redaction-options.ts'
-import { baseOption, type SettingOptions, setOption, withSettings } from '../setting-options.ts'
-import type { RunSettings } from '../task-options.ts'
+import type { PreviewOptions } from '../../tasks/data/preview-data.ts'
+import type { RunSettings } from '../../tasks/options.ts'
+import { integer } from '../options/arguments.ts'
+import { addRedactionOptions } from '../options/privacy-options.ts'
+import { baseOption, type SettingOptions, setOption, withSettings } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 type DataOptions = SettingOptions & Omit<PreviewOptions, keyof RunSettings>
 
@@ -33,8 +34,8 @@ export function addData(program: Command, run: Runner): void {
 }
 
 async function data(context: CommandContext, options: DataOptions, named: string[]): Promise<void> {
-  const { previewData } = await import('../data/preview-data.ts')
-  const { dataText } = await import('../data/data-text.ts')
+  const { previewData } = await import('../../tasks/data/preview-data.ts')
+  const { dataText } = await import('../results/data-text.ts')
   const report = await previewData(context, named, withSettings(options))
   context.output.result(report, () => dataText(report, context.output.paint))
 }

@@ -1,14 +1,14 @@
 import { join, relative } from 'node:path'
 import { type Command, Option } from 'commander'
-import { shippedTokenizer } from '../../compute/data/shipped-files.ts'
+import { shippedTokenizer } from '../../compute/data/paths/shipped-files.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
-import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
-import { fetchModels } from '../fetch-models.ts'
-import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
-import { PAGE_PORT } from '../web/page-port.ts'
+import { fetchModels } from '../../tasks/models/fetch-models.ts'
+import { integer } from '../options/arguments.ts'
+import { addDashboardOption, type DashboardOption, PAGE_PORT } from '../options/server-options.ts'
+import { addSettingOptions, overridesOf, type SettingOptions } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 /**
  * The default size of the demo, which takes under two minutes on two cores. In that time, two layers learn more than
@@ -78,16 +78,16 @@ const splitOption = (flags: string, description: string): Option =>
   new Option(flags, description).argParser(integer(2, 64)).conflicts(['fineTune', 'web'])
 
 async function demo(context: CommandContext, options: DemoOptions, path: string | undefined): Promise<void> {
-  const { runDemo } = await import('../demo/run-demo.ts')
-  const { newDirectory } = await import('../new-directory.ts')
+  const { runDemo } = await import('../sessions/run-demo.ts')
+  const { newDirectory } = await import('../../tasks/output-files.ts')
   const { loadSpecification } = await import('../../run/specification/load.ts')
   const { resolveDefaults } = await import('../../run/specification/resolve-defaults.ts')
   const { withoutChoices } = await import('../../run/specification/unset-keys.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
-  const { splitShardsOf, runSplitDemo } = await import('../demo/split-model.ts')
+  const { splitShardsOf, runSplitDemo } = await import('../sessions/demo-split-model.ts')
   const { identifyFiles } = await import('../../run/opening/identify-files.ts')
-  const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
-  const { gossipsubSettings } = await import('../demo/gossipsub.ts')
+  const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../sessions/demo-fine-tuning.ts')
+  const { gossipsubSettings } = await import('../../tasks/demo/gossipsub.ts')
   const { fineTune, data, stages, experts } = options
   const asked = overridesOf(options)
   const isImages =

@@ -1,12 +1,9 @@
-import { availableParallelism, cpus, release, totalmem } from 'node:os'
 import type { Command } from 'commander'
-import { isWheel } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { version } from '../../core/version.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import type { Finding } from '../doctor/finding.ts'
-import { formatBytes } from '../format.ts'
-import type { Paint, Style } from '../paint.ts'
+import type { Finding } from '../../tasks/doctor/finding.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import type { Paint, Style } from '../terminal/line.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addDoctor(program: Command, run: Runner): void {
   addCommand(program, {
@@ -35,49 +32,26 @@ async function doctor(
   options: { verify?: boolean },
   invitation: string | undefined,
 ): Promise<void> {
-  if (invitation === undefined) return await checkMachine(context, options)
+  if (invitation === undefined) return await showMachine(context, options)
   if (options.verify)
     throw new MurmurError({ code: 'USAGE', message: 'Expected either --verify or an invitation, got both' })
-  const { checkInvitation } = await import('../doctor/check-invitation.ts')
-  await checkInvitation(context, invitation, findings => render(findings, context.output.paint))
+  const { checkInvitation } = await import('../../tasks/doctor/check-invitation.ts')
+  const { failure, ...result } = await checkInvitation(context, invitation)
+  context.output.result(result, () => render(result.findings, context.output.paint))
+  if (failure) throw failure
 }
 
-async function checkMachine(context: CommandContext, { verify }: { verify?: boolean }): Promise<void> {
-  const { output, signal } = context
-  const { pytorchFinding, verifyPytorch } = await import('../doctor/check-pytorch.ts')
-  const [pytorch, node, compute, machine, network] = await Promise.all([
-    pytorchFinding(signal),
-    import('../doctor/probe-node.ts').then(({ probeNode }) => probeNode(signal)),
-    import('../doctor/probe-backends.ts').then(({ probeCompute }) => probeCompute(signal)),
-    import('../doctor/probe-machine.ts').then(({ probeMachine }) => probeMachine(signal)),
-    import('../doctor/probe-network.ts').then(({ probeNetwork }) => probeNetwork(signal)),
-  ])
-  const { verifyBackends } = await import('../doctor/verify-backends.ts')
-  const steps = verify ? await verifyBackends(compute.probes, context) : []
-  if (verify && (pytorch.status === 'ok' || isWheel)) steps.push(...(await verifyPytorch(context)))
-  const report = verify ? hardwareReport([...compute.findings, pytorch, ...steps]) : undefined
-  const findings = [...node, ...compute.findings, pytorch, ...steps, ...machine, ...network]
-  const broken = findings.filter(({ status, essential }) => essential && status !== 'ok')
-  output.result(
-    { trainingPossible: broken.length === 0, findings, report },
-    () =>
-      render(findings, output.paint) +
-      (report ? `\n\nTo report how murmur runs on this hardware, paste this into an issue:\n\n${report}` : ''),
+async function showMachine(context: CommandContext, { verify }: { verify?: boolean }): Promise<void> {
+  const { findings, steps, report } = await (await import('../../tasks/doctor/check-machine.ts')).checkMachine(
+    context,
+    verify,
   )
+  const broken = findings.filter(({ status, essential }) => essential && status !== 'ok')
+  const advice = report ? `\n\nTo report how murmur runs on this hardware, paste this into an issue:\n\n${report}` : ''
+  const text = (): string => render(findings, context.output.paint) + advice
+  context.output.result({ trainingPossible: broken.length === 0, findings, report }, text)
   requireOk(broken, 'Training is impossible on this machine')
   requireOk(steps, 'Verification failed')
-}
-
-/**
- * Formats findings as Markdown for a hardware report. The network's findings are left out, because they name addresses.
- */
-function hardwareReport(findings: readonly Finding[]): string {
-  const lines = findings
-    .filter(({ status }) => status !== 'missing')
-    .map(({ name, status, found }) => `${name}: ${status}, ${found}`)
-  const software = `murmur ${version()}, Node ${process.versions.node}, ${process.platform} ${release()} ${process.arch}`
-  const machine = `${cpus()[0]?.model ?? 'unknown processor'}, ${availableParallelism()} cores, ${formatBytes(totalmem())}`
-  return ['```text', software, machine, ...lines, '```'].join('\n')
 }
 
 function requireOk(findings: readonly Finding[], summary: string): void {

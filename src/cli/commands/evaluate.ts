@@ -1,13 +1,12 @@
 import { type Command, Option } from 'commander'
 import { weightFormats } from '../../compute/decoder/weight-format.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
-import { isExactMatchTelling } from '../../core/run-report.ts'
-import { integer, repeated } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { addComputeOptions } from '../compute-options.ts'
-import type { EvaluateOptions, Evaluation } from '../evaluate-model.ts'
-import { formatCount, formatLoss, formatMetrics } from '../format.ts'
-import type { Output } from '../output.ts'
+import { isExactMatchTelling } from '../../core/events/run-report.ts'
+import type { EvaluateOptions, Evaluation } from '../../tasks/evaluate/evaluate-model.ts'
+import { formatCount, formatLoss, formatMetrics } from '../../tasks/format.ts'
+import { requireNothing, writePage } from '../../tasks/output-files.ts'
+import { integer, repeated } from '../options/arguments.ts'
+import { addComputeOptions } from '../options/compute-options.ts'
 import {
   dataOption,
   fromOption,
@@ -15,10 +14,11 @@ import {
   modelOption,
   noExpertOption,
   validationOption,
-} from '../path-options.ts'
-import { requireNothing } from '../require-nothing.ts'
-import { setOption } from '../setting-options.ts'
-import { writePage } from '../write-page.ts'
+} from '../options/path-options.ts'
+import { setOption } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import type { Output } from '../terminal/output.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface Options extends EvaluateOptions {
   show?: number | true
@@ -96,13 +96,13 @@ export function addEvaluate(program: Command, run: Runner): void {
 
 async function countDetails(context: CommandContext, options: Options, paths: string[]): Promise<void> {
   if (paths.length > 1) throw new MurmurError({ code: 'USAGE', message: 'Expected one run with `--personal-details`' })
-  const { checkDetails, completedText } = await import('../data/check-details.ts')
+  const { checkDetails, completedText } = await import('../../tasks/evaluate/check-details.ts')
   const completed = await checkDetails(context, paths[0]!, options)
   context.output.result({ completed }, () => completedText(completed))
 }
 
 async function explainStages(path: string, error: unknown): Promise<never> {
-  return await (await import('../lend/staged-run.ts')).adviseBorrowing(path)(error)
+  return await (await import('../../tasks/models/staged-run.ts')).adviseBorrowing(path)(error)
 }
 
 /**
@@ -120,9 +120,9 @@ async function compare(context: CommandContext, options: Options, names: readonl
   const file = options.html === true ? 'answers.html' : options.html
   if (file && !options.force) await requireNothing(file)
   if (options.batches) output.warn('--batches has no effect: examples are measured whole')
-  const { compareModels } = await import('../compare/compare-models.ts')
-  const { comparisonPage } = await import('../compare/comparison-views.ts')
-  const { comparisonText } = await import('../compare/comparison-text.ts')
+  const { compareModels } = await import('../../tasks/compare/compare-models.ts')
+  const { comparisonPage } = await import('../../tasks/compare/comparison-page.ts')
+  const { comparisonText } = await import('../results/comparison-text.ts')
   const printed = options.show === true ? SHOWN.terminal : (options.show ?? 0)
   const comparison = await compareModels(context, names, { ...options, show: Math.max(printed, file ? SHOWN.page : 0) })
   const result = { ...comparison, samples: comparison.samples.slice(0, printed) }
@@ -134,7 +134,7 @@ async function compare(context: CommandContext, options: Options, names: readonl
 
 async function evaluate(context: CommandContext, options: Options, paths: string[]): Promise<void> {
   const { output } = context
-  const { evaluateModel, evaluateThroughHosts } = await import('../evaluate-model.ts')
+  const { evaluateModel, evaluateThroughHosts } = await import('../../tasks/evaluate/evaluate-model.ts')
   const evaluation = await (options.borrow
     ? evaluateThroughHosts(context, paths, options)
     : evaluateModel(context, paths[0]!, options))

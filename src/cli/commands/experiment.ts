@@ -4,9 +4,10 @@ import type { Command } from 'commander'
 import { requireEngine } from '../../core/distribution.ts'
 import type { ExperimentProgress } from '../../experiment/recorded-cells.ts'
 import type { Override } from '../../run/specification/overrides.ts'
-import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { setOption } from '../setting-options.ts'
+import { integer } from '../options/arguments.ts'
+import { setOption } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface ExperimentOptions {
   directory?: string
@@ -57,9 +58,9 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   const { output, signal, clock, interrupt } = context
   const { prepareExperiment } = await import('../../experiment/prepare-experiment.ts')
   const { conductExperiment } = await import('../../experiment/conduct-experiment.ts')
-  const { progressLines, TimeLeft } = await import('../experiment/progress-lines.ts')
-  const { resultLines } = await import('../experiment/result-lines.ts')
-  const { showFetching } = await import('../progress/fetching.ts')
+  const { progressLines, TimeLeft } = await import('../results/experiment-progress.ts')
+  const { resultLines } = await import('../results/experiment-lines.ts')
+  const { showFetching } = await import('../../tasks/show-progress.ts')
   const prepared = await showFetching(context, init =>
     prepareExperiment(
       name,
@@ -99,7 +100,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
 async function list({ output }: CommandContext, parallel: number): Promise<void> {
   requireEngine('`experiment`')
   const { listExperiments } = await import('../../experiment/list-experiments.ts')
-  const { listLines } = await import('../experiment/list.ts')
+  const { listLines } = await import('../results/experiment-list.ts')
   const listed = await listExperiments(parallel)
   output.result(listed, () => listLines(listed, parallel, output.columns ?? Infinity).join('\n'))
 }

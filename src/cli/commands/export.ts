@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
-import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import type { Exported, ExportOptions } from '../export/export-model.ts'
-import { formatBytes } from '../format.ts'
+import type { Exported, ExportOptions } from '../../tasks/export/export-model.ts'
+import { formatBytes } from '../../tasks/format.ts'
+import { requireNothing } from '../../tasks/output-files.ts'
+import { integer } from '../options/arguments.ts'
 import {
   dataOption,
   expertOption,
@@ -11,8 +11,9 @@ import {
   languageModelArgument,
   modelOption,
   noExpertOption,
-} from '../path-options.ts'
-import { requireNothing } from '../require-nothing.ts'
+} from '../options/path-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addExport(program: Command, run: Runner): void {
   addCommand(program, {
@@ -86,10 +87,10 @@ async function runExport(
       message: 'Expected --huggingface beside --dtype: for --gguf, use --weights',
     })
   }
-  const { modelfileOf } = await import('../export/write-gguf-model.ts')
+  const { modelfileOf } = await import('../../tasks/export/write-gguf-model.ts')
   if (options.gguf !== undefined) targets.push(modelfileOf(options.gguf))
   if (!options.force) for (const target of targets) await requireNothing(target)
-  const { exportModel } = await import('../export/export-model.ts')
+  const { exportModel } = await import('../../tasks/export/export-model.ts')
   const view = await context.output.taskProgress()
   view.show(() => [`exporting to ${targets.join(', ')}`])
   const exported = await exportModel(context, path, options).finally(() => view.stop())

@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
-import { integer, number } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { writingModelArgument } from '../path-options.ts'
-import type { GenerateOptions } from '../write-text.ts'
-import { addWriterOptions } from '../writer-options.ts'
+import { integer, number } from '../options/arguments.ts'
+import { writingModelArgument } from '../options/path-options.ts'
+import { addWriterOptions } from '../options/writer-options.ts'
+import type { GenerateOptions } from '../sessions/write-text.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addGenerate(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -38,6 +39,6 @@ export function addGenerate(program: Command, run: Runner): void {
 }
 
 async function generate(context: CommandContext, options: GenerateOptions, path: string): Promise<void> {
-  const { writeText } = await import('../write-text.ts')
+  const { writeText } = await import('../sessions/write-text.ts')
   await writeText(context, path, options)
 }

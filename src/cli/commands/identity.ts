@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addIdentity(program: Command, run: Runner): void {
   addCommand(program, {

@@ -2,9 +2,10 @@ import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { commandName } from '../../core/command-name.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { isErrno, storageError } from '../../core/storage.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
+import { isErrno, storageError } from '../../core/files/storage.ts'
+import { addSettingOptions, overridesOf, type SettingOptions } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addInit(program: Command, run: Runner): void {
   const command = addCommand(program, {

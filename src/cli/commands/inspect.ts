@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { modelPath } from '../fetch-models.ts'
-import { PRETRAINED } from '../path-options.ts'
+import { modelPath } from '../../tasks/models/fetch-models.ts'
+import { PRETRAINED } from '../options/path-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface InspectOptions {
   tensors?: boolean
@@ -30,15 +31,15 @@ export function addInspect(program: Command, run: Runner): void {
 
 async function inspect(context: CommandContext, options: InspectOptions, text: string): Promise<void> {
   const { output, signal } = context
-  const { renderInspection, renderModel, renderPreview } = await import('../inspection-text.ts')
+  const { renderInspection, renderModel, renderPreview } = await import('../results/inspection-text.ts')
   const { isInvitation, parseInvitation } = await import('../../run/access/invitation.ts')
   if (isInvitation(text) && !existsSync(text)) {
-    const { previewInvitation } = await import('../rounds/preview-invitation.ts')
+    const { previewInvitation } = await import('../../tasks/inspect/preview-invitation.ts')
     const preview = await previewInvitation(parseInvitation(text), options.directory, signal)
     return output.result(preview, () => renderPreview(preview, parseInvitation(text)))
   }
   const path = await modelPath(context, text)
-  const { inspectModel, inspectPath } = await import('../inspection.ts')
+  const { inspectModel, inspectPath } = await import('../../tasks/inspect/inspection.ts')
   const model = await inspectModel(path)
   if (model) return output.result(model, () => renderModel(model, options.tensors ?? false))
   const inspection = await inspectPath(path, output, signal)

@@ -2,19 +2,19 @@ import { existsSync, statSync } from 'node:fs'
 import type { Command } from 'commander'
 import { commandName } from '../../core/command-name.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { addressOption } from '../address-option.ts'
-import { duration, peerId } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { shareModelOption } from '../consent-options.ts'
-import { continuedDirectory } from '../latest-directory.ts'
-import { dataOption, modelOption, validationOption } from '../path-options.ts'
-import { addMigrateOption } from '../peer-options.ts'
-import type { StartOptions } from '../prepare-run.ts'
-import { noteReach } from '../reach-note.ts'
-import { addRedactionOptions } from '../redaction-options.ts'
-import { readSecret } from '../secrets.ts'
-import { addSettingOptions, overridesOf, type SettingOptions, withSettings } from '../setting-options.ts'
-import type { RunSettings } from '../task-options.ts'
+import type { StartOptions } from '../../tasks/data/prepare-run.ts'
+import { continuedDirectory } from '../../tasks/latest-directory.ts'
+import type { RunSettings } from '../../tasks/options.ts'
+import { readSecret } from '../../tasks/secrets.ts'
+import { duration, peerId } from '../options/arguments.ts'
+import { addressOption } from '../options/network-options.ts'
+import { dataOption, modelOption, validationOption } from '../options/path-options.ts'
+import { addMigrateOption } from '../options/peer-options.ts'
+import { addRedactionOptions, shareModelOption } from '../options/privacy-options.ts'
+import { addSettingOptions, overridesOf, type SettingOptions, withSettings } from '../options/setting-options.ts'
+import { noteReach } from '../results/reach-note.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface InviteOptions extends SettingOptions, Omit<StartOptions, keyof RunSettings> {
   address?: string[]
@@ -70,8 +70,8 @@ export function addInvite(program: Command, run: Runner): void {
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
   const place = path ?? options.directory ?? DEFAULT_DIRECTORY
   if (options.revoke !== undefined) {
-    const { removeSite } = await import('../steer.ts')
-    return await removeSite(context, await continuedDirectory(context, place), options.revoke)
+    const { removeSite } = await import('../sessions/steer.ts')
+    return await removeSite(context, { directory: place }, options.revoke)
   }
   const addresses = options.address && (await checked(options.address))
   const isPlanned = existsSync(place) ? !statSync(place).isDirectory() : addresses !== undefined
@@ -104,7 +104,7 @@ async function createPlannedRun(
   path: string | undefined,
 ): Promise<string> {
   if (!options.address) throw addressNeeded()
-  const { prepareStart } = await import('../prepare-run.ts')
+  const { prepareStart } = await import('../../tasks/data/prepare-run.ts')
   const { createRun } = await import('../../peer/launch.ts')
   const { identified, own } = await prepareStart(context, path, withSettings(options), readSecret('MURMUR_RUN_KEY'))
   return await createRun(

@@ -1,25 +1,31 @@
 import { existsSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import { type Command, Option } from 'commander'
-import { placeholderContent } from '../../compute/data/own-placeholder.ts'
+import { placeholderContent } from '../../compute/data/paths/placeholders.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { splitShardName } from '../../core/split-layout.ts'
+import { splitShardName } from '../../core/model/shard-layout.ts'
 import { openGate } from '../../peer/connection/open-gate.ts'
 import type { JoinInit } from '../../peer/launch.ts'
-import { terminalOf } from '../ask.ts'
-import { askInvitation } from '../ask-invitation.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { acceptExposureOption } from '../consent-options.ts'
-import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
-import { addEnergyOptions } from '../energy-options.ts'
-import { formatBytes, formatCount } from '../format.ts'
-import { addPeerOptions, directoryOfHost, type PeerOptions, peerInit } from '../peer-options.ts'
-import { addStayOptions, ROUND_VARIABLE, type StayOptions } from '../rounds/round-options.ts'
-import { invitationFromEnvironment } from '../secrets.ts'
-import { addServeOption, type ServeOption } from '../serve-option.ts'
-import { type SettingOptions, setOption } from '../setting-options.ts'
-import { pairs } from '../table.ts'
-import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
+import { directoryOfHost } from '../../run/checkpoint/run-directory.ts'
+import { formatBytes, formatCount } from '../../tasks/format.ts'
+import { invitationFromEnvironment } from '../../tasks/secrets.ts'
+import { addEnergyOptions } from '../options/energy-options.ts'
+import { addPeerOptions, type PeerOptions, peerInit } from '../options/peer-options.ts'
+import { acceptExposureOption } from '../options/privacy-options.ts'
+import { addStayOptions, ROUND_VARIABLE, type StayOptions } from '../options/round-options.ts'
+import {
+  addDashboardOption,
+  addServeOption,
+  addSharedTextOption,
+  type DashboardOption,
+  type ServeOption,
+  type SharedTextOption,
+} from '../options/server-options.ts'
+import { type SettingOptions, setOption } from '../options/setting-options.ts'
+import { askInvitation, terminalOf } from '../terminal/ask.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { pairs } from '../terminal/table.ts'
+import { addCommand, type Runner } from './command.ts'
 
 type JoinOptions = PeerOptions &
   DashboardOption &
@@ -90,7 +96,7 @@ async function join(
     const directory = options.directory ?? (invitation?.run ? joinPath('runs', invitation.run) : USUAL_DIRECTORY)
     const globals = ['json', 'quiet'].filter(flag => program.getOptionValue(flag)).map(flag => `--${flag}`)
     const args = [...globals, ...program.args]
-    return await (await import('../rounds/stay.ts')).stay(context, options, { invitation, directory, args })
+    return await (await import('../sessions/stay.ts')).stay(context, options, { invitation, directory, args })
   }
   if (text === undefined) {
     const message =
@@ -102,9 +108,9 @@ async function join(
     throw new MurmurError({ code: 'USAGE', message })
   }
   const { joinPeer } = await import('../../peer/launch.ts')
-  const { showPeer } = await import('../peer-session.ts')
-  const { readingOf, SITE_KEYS } = await import('../data/reading-option.ts')
-  const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'joiner')
+  const { showPeer } = await import('../sessions/peer-session.ts')
+  const { readingOf, SITE_KEYS } = await import('../../tasks/data/reading-option.ts')
+  const chosen = await (await import('../options/site-flags.ts')).chosenOptions(context, options, 'joiner')
   const reading = { ...readingOf(SITE_KEYS, options.set), redaction: chosen.redaction }
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {

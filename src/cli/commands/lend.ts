@@ -1,10 +1,9 @@
 import { type Command, Option } from 'commander'
-import { integer, layers } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { MOST_THREADS, weightsOption } from '../compute-options.ts'
-import type { LendOptions } from '../lend/lend-layers.ts'
-import { addNetworkOptions, addPlaceOptions } from '../network-options.ts'
-import { PRETRAINED } from '../path-options.ts'
+import { integer, layers } from '../options/arguments.ts'
+import { MOST_THREADS, weightsOption } from '../options/compute-options.ts'
+import { addNetworkOptions, addPlaceOptions } from '../options/network-options.ts'
+import { PRETRAINED } from '../options/path-options.ts'
+import { addCommand, lazily, type Runner } from './command.ts'
 
 export function addLend(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -41,10 +40,7 @@ export function addLend(program: Command, run: Runner): void {
     )
     .addOption(weightsOption())
     .option('--threads <n>', 'Compute threads (default: 1)', integer(1, MOST_THREADS))
-  addNetworkOptions(addPlaceOptions(command)).action(run(lend))
-}
-
-async function lend(context: CommandContext, options: LendOptions, path: string): Promise<void> {
-  const { lendLayers } = await import('../lend/lend-layers.ts')
-  await lendLayers(context, path, options)
+  addNetworkOptions(addPlaceOptions(command)).action(
+    run(lazily(async () => (await import('../sessions/lend-layers.ts')).lendLayers)),
+  )
 }

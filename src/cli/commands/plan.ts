@@ -1,12 +1,13 @@
 import { type Command, Option } from 'commander'
 import { backendChoices } from '../../compute/engine/engine.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { bytes, integer, number, numbers } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { dataOption, PRETRAINED, validationOption } from '../path-options.ts'
-import type { PlanOptions } from '../plan/plan-fine-tuning.ts'
-import { addSettingOptions, type SettingOptions, withSettings } from '../setting-options.ts'
-import type { RunSettings } from '../task-options.ts'
+import type { RunSettings } from '../../tasks/options.ts'
+import type { PlanOptions } from '../../tasks/plan/plan-fine-tuning.ts'
+import { bytes, integer, number, numbers } from '../options/arguments.ts'
+import { dataOption, PRETRAINED, validationOption } from '../options/path-options.ts'
+import { addSettingOptions, type SettingOptions, withSettings } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 type Options = SettingOptions & Omit<PlanOptions, keyof RunSettings>
 
@@ -62,8 +63,8 @@ export function addPlan(program: Command, run: Runner): void {
 }
 
 async function plan(context: CommandContext, options: Options, run: string | undefined): Promise<void> {
-  const { planRun } = await import('../plan/plan-run.ts')
-  const { describePlan } = await import('../plan/plan-text.ts')
+  const { planRun } = await import('../../tasks/plan/plan-run.ts')
+  const { describePlan } = await import('../results/plan-text.ts')
   const planned = await planRun(context, run, withSettings(options))
   context.output.result(planned.figures, () => describePlan(planned))
   if (planned.obstacle) throw new MurmurError({ code: 'USAGE', message: planned.obstacle })

@@ -1,18 +1,24 @@
 import { type Command, Option } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
 import { openGate } from '../../peer/connection/open-gate.ts'
-import { integer, number } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { MOST_THREADS } from '../compute-options.ts'
-import { fileName } from '../file-name.ts'
-import { formatBytes, formatLoss, formatPercent } from '../format.ts'
-import { addNetworkOptions, type NetworkOptions, networkInit } from '../network-options.ts'
-import type { RewriteOptions } from '../open-to-rewrite.ts'
-import { expertOption, fromOption, languageModelArgument, noExpertOption, shareExpertOption } from '../path-options.ts'
-import type { TrainingPlanInit } from '../quantize/plan-training.ts'
-import type { QuantizedModel } from '../quantize/quantize-model.ts'
-import { addRedactionOptions } from '../redaction-options.ts'
-import { requireNothing } from '../require-nothing.ts'
+import { formatBytes, formatLoss, formatPercent } from '../../tasks/format.ts'
+import type { RewriteOptions } from '../../tasks/models/open-to-rewrite.ts'
+import { fileName, requireNothing } from '../../tasks/output-files.ts'
+import type { TrainingPlanInit } from '../../tasks/shrink/plan-training.ts'
+import type { QuantizedModel } from '../../tasks/shrink/quantize-model.ts'
+import { integer, number } from '../options/arguments.ts'
+import { MOST_THREADS } from '../options/compute-options.ts'
+import { addNetworkOptions, type NetworkOptions, networkInit } from '../options/network-options.ts'
+import {
+  expertOption,
+  fromOption,
+  languageModelArgument,
+  noExpertOption,
+  shareExpertOption,
+} from '../options/path-options.ts'
+import { addRedactionOptions } from '../options/privacy-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface QuantizeOptions extends TrainingPlanInit, NetworkOptions, RewriteOptions {
   waitFor?: number
@@ -78,8 +84,8 @@ async function quantize(context: CommandContext, options: QuantizeOptions, sourc
     throw new MurmurError({ code: 'USAGE', message: '--learning-rate, --invite and --wait-for need --steps' })
   }
   if (steps > 0) context.interrupt.describeStop('stopping; repeat the command to resume')
-  const { openToRewrite } = await import('../open-to-rewrite.ts')
-  const { quantizeModel } = await import('../quantize/quantize-model.ts')
+  const { openToRewrite } = await import('../../tasks/models/open-to-rewrite.ts')
+  const { quantizeModel } = await import('../../tasks/shrink/quantize-model.ts')
   const { model, mark } = await openToRewrite(context, source, options, 'Quantization')
   const path = options.output ?? `${fileName(model.name)}-${weights}.gguf`
   if (!force) await requireNothing(path)

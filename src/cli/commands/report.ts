@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { requireNothing } from '../require-nothing.ts'
+import { requireNothing } from '../../tasks/output-files.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface ReportOptions {
   html?: string | true
@@ -35,7 +36,7 @@ async function showReport(
   { html, force, internal = false }: ReportOptions,
   given: string,
 ): Promise<void> {
-  const { readRunReport, writeReportPage } = await import('../report/read-report.ts')
+  const { readRunReport, writeReportPage } = await import('../../tasks/report/read-report.ts')
   const read = await readRunReport(given, { isInternal: internal || html === undefined }, signal)
   const { path, report, specification, protection, arms, demo, partners, statement } = read
   const result = { ...report, ...(internal && protection && { protection }) }
@@ -45,9 +46,9 @@ async function showReport(
     await writeReportPage(file, read, { isPrivate: internal }, signal)
     return output.result(result, () => `Wrote ${file}`)
   }
-  const { aloneText, reportText } = await import('../report/report-tables.ts')
-  const { notComparedText } = await import('../report/report-text.ts')
-  const { statementText } = await import('../report/statement.ts')
+  const { aloneText, reportText } = await import('../results/report-tables.ts')
+  const { notComparedText } = await import('../../tasks/facts/report-text.ts')
+  const { statementText } = await import('../../tasks/facts/statement.ts')
   const self = protection?.id
   const alone = arms ? aloneText(arms) : (demo ?? notComparedText(report, specification, { directory: path, self }))
   const parts = [`Model ${report.model.slice(0, 16)}`, reportText(report, self), partners, alone]

@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
-import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { fixedValidationOption } from '../path-options.ts'
-import type { UseOptions } from '../rounds/use-round.ts'
+import type { UseOptions } from '../../tasks/rounds/use-round.ts'
+import { integer } from '../options/arguments.ts'
+import { fixedValidationOption } from '../options/path-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
@@ -71,8 +72,8 @@ async function adopt(
 }
 
 async function use(context: CommandContext, options: UseOptions, round: number | undefined): Promise<void> {
-  const { useRound } = await import('../rounds/use-round.ts')
-  const { roundText } = await import('../rounds/follow-rounds.ts')
+  const { useRound } = await import('../../tasks/rounds/use-round.ts')
+  const { roundText } = await import('../../tasks/rounds/follow-rounds.ts')
   await useRound(context, options, round, chosen => {
     const text = `Servers with --follow now take ${roundText(chosen)}, until another round finishes`
     context.output.result({ round, model: chosen.model }, () => text)

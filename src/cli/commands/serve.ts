@@ -1,17 +1,17 @@
 import { type Command, Option } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
-import { threadShare } from '../../core/machine-share.ts'
-import { addAnsweringOptions } from '../answering-options.ts'
-import { integer, repeated } from '../arguments.ts'
-import { healthOption } from '../cluster-options.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { corsOption } from '../cors-option.ts'
-import { wattsOption } from '../energy-options.ts'
-import { addEscalationOptions } from '../escalation-options.ts'
-import { fixedValidationOption, writingModelArgument } from '../path-options.ts'
-import type { ServeOptions } from '../serve/serve-model.ts'
-import { SERVE_PORT } from '../serve/serve-port.ts'
-import { addWriterOptions } from '../writer-options.ts'
+import { threadShare } from '../../core/machine/machine-share.ts'
+import { addAnsweringOptions } from '../options/answering-options.ts'
+import { integer, repeated } from '../options/arguments.ts'
+import { healthOption } from '../options/cluster-options.ts'
+import { wattsOption } from '../options/energy-options.ts'
+import { addEscalationOptions } from '../options/escalation-options.ts'
+import { fixedValidationOption, writingModelArgument } from '../options/path-options.ts'
+import { corsOption, SERVE_PORT } from '../options/server-options.ts'
+import { addWriterOptions } from '../options/writer-options.ts'
+import type { ServeOptions } from '../sessions/serve-model.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 /**
  * The most threads that `serve` uses by default. Two make a token 1.3 times as fast. Whether more than this help its
@@ -77,10 +77,10 @@ export function addServe(program: Command, run: Runner): void {
 }
 
 async function serve(context: CommandContext, options: ServeOptions, path: string | undefined): Promise<void> {
-  const { serveModel } = await import('../serve/serve-model.ts')
+  const { serveModel } = await import('../sessions/serve-model.ts')
   const threads = options.threads ?? Math.min(MOST_CORES, await threadShare())
   if (options.validation && !options.follow)
     throw new MurmurError({ code: 'USAGE', message: '--validation needs --follow' })
   if (!options.follow || path === undefined) return await serveModel(context, path, { ...options, threads })
-  await (await import('../serve/serve-following.ts')).serveFollowing(context, path, { ...options, threads })
+  await (await import('../sessions/serve-following.ts')).serveFollowing(context, path, { ...options, threads })
 }

@@ -1,18 +1,24 @@
 import { type Command, Option } from 'commander'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
-import { threadShare } from '../../core/machine-share.ts'
+import { threadShare } from '../../core/machine/machine-share.ts'
 import { defaultListen } from '../../network/interfaces.ts'
 import type { Family } from '../../pretrained/variants/family-file.ts'
-import { integer, numbers } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { MOST_THREADS } from '../compute-options.ts'
-import { fileName } from '../file-name.ts'
-import { formatBytes, formatCount, formatLoss, formatPercent } from '../format.ts'
-import type { RewriteOptions } from '../open-to-rewrite.ts'
-import { expertOption, fromOption, languageModelArgument, noExpertOption, shareExpertOption } from '../path-options.ts'
-import { addRedactionOptions } from '../redaction-options.ts'
-import { requireNothing } from '../require-nothing.ts'
-import { table } from '../table.ts'
+import { formatBytes, formatCount, formatLoss, formatPercent } from '../../tasks/format.ts'
+import type { RewriteOptions } from '../../tasks/models/open-to-rewrite.ts'
+import { fileName, requireNothing } from '../../tasks/output-files.ts'
+import { integer, numbers } from '../options/arguments.ts'
+import { MOST_THREADS } from '../options/compute-options.ts'
+import {
+  expertOption,
+  fromOption,
+  languageModelArgument,
+  noExpertOption,
+  shareExpertOption,
+} from '../options/path-options.ts'
+import { addRedactionOptions } from '../options/privacy-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { table } from '../terminal/table.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface ShrinkOptions extends RewriteOptions {
   remove: number[]
@@ -67,9 +73,9 @@ export function addShrink(program: Command, run: Runner): void {
 async function shrink(context: CommandContext, options: ShrinkOptions, source: string): Promise<void> {
   const { output, signal } = context
   const { force = false, invite = false } = options
-  const { openToRewrite } = await import('../open-to-rewrite.ts')
+  const { openToRewrite } = await import('../../tasks/models/open-to-rewrite.ts')
   const { familyFolder, readFamily } = await import('../../pretrained/variants/family-file.ts')
-  const { makeFamily } = await import('../shrink/make-family.ts')
+  const { makeFamily } = await import('../../tasks/shrink/make-family.ts')
   const { model, mark, lacksDefaults } = await openToRewrite(context, source, options, 'Shrinking')
   const folder = options.output ?? `${fileName(model.name)}-family`
   const isFamily = (await familyFolder(folder)) !== undefined

@@ -1,9 +1,10 @@
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { commandName } from '../../core/command-name.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { formatBytes, formatCount } from '../format.ts'
-import { dataOption, modelOption } from '../path-options.ts'
+import { formatBytes, formatCount } from '../../tasks/format.ts'
+import { dataOption, modelOption } from '../options/path-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface SnapshotOptions {
   directory?: string
@@ -31,7 +32,7 @@ export function addSnapshot(program: Command, run: Runner): void {
 
 async function snapshot(context: CommandContext, options: SnapshotOptions, places: string[]): Promise<void> {
   const { output } = context
-  const { requireNew } = await import('../new-directory.ts')
+  const { requireNew } = await import('../../tasks/output-files.ts')
   const { isInvitation } = await import('../../run/access/invitation.ts')
   const { writeSnapshot } = await import('../../run/checkpoint/write-snapshot.ts')
   const { dataFiles } = await import('../../run/specification/data-files.ts')
@@ -39,8 +40,8 @@ async function snapshot(context: CommandContext, options: SnapshotOptions, place
   if (options.directory !== undefined) requireNew(options.directory)
   const [first = ''] = places
   const taken = isInvitation(first)
-    ? await (await import('../snapshot/from-swarm.ts')).snapshotOfSwarm(context, first, options)
-    : await (await import('../snapshot/from-directories.ts')).snapshotOfDirectories(context, places)
+    ? await (await import('../../tasks/snapshot/take-snapshot.ts')).snapshotOfSwarm(context, first, options)
+    : await (await import('../../tasks/snapshot/take-snapshot.ts')).snapshotOfDirectories(context, places)
   const { state, specification, peers } = taken
   const name = `snapshot-${runId(specification).slice(0, 8)}-${state.step}`
   const directory = options.directory ?? join('runs', name)

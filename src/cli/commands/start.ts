@@ -1,15 +1,21 @@
 import type { Command } from 'commander'
 import { openGate } from '../../peer/connection/open-gate.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
-import { addEnergyOptions } from '../energy-options.ts'
-import { modelPath } from '../fetch-models.ts'
-import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '../peer-options.ts'
-import { addLeadOptions, type LeadOptions } from '../rounds/round-options.ts'
-import { readSecret } from '../secrets.ts'
-import { addServeOption, type ServeOption } from '../serve-option.ts'
-import { addSettingOptions, type SettingOptions, withSettings } from '../setting-options.ts'
-import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
+import { modelPath } from '../../tasks/models/fetch-models.ts'
+import { readSecret } from '../../tasks/secrets.ts'
+import { addEnergyOptions } from '../options/energy-options.ts'
+import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '../options/peer-options.ts'
+import { addLeadOptions, type LeadOptions } from '../options/round-options.ts'
+import {
+  addDashboardOption,
+  addServeOption,
+  addSharedTextOption,
+  type DashboardOption,
+  type ServeOption,
+  type SharedTextOption,
+} from '../options/server-options.ts'
+import { addSettingOptions, type SettingOptions, withSettings } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addStart(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -60,10 +66,10 @@ async function start(
   path: string | undefined,
 ): Promise<void> {
   const { startPeer } = await import('../../peer/launch.ts')
-  const { prepareStart } = await import('../prepare-run.ts')
+  const { prepareStart } = await import('../../tasks/data/prepare-run.ts')
   const { lastName } = await import('../../run/migrations/site-name.ts')
-  const { showPeer } = await import('../peer-session.ts')
-  const { chosenOptions, noteStoredOptions } = await import('../rounds/site-flags.ts')
+  const { showPeer } = await import('../sessions/peer-session.ts')
+  const { chosenOptions, noteStoredOptions } = await import('../options/site-flags.ts')
   const { runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const admission = await openGate(options, context.signal)
   const { identified, own } = await prepareStart(context, path, withSettings(options), readSecret('MURMUR_RUN_KEY'))

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
-import { number } from '../arguments.ts'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { number } from '../options/arguments.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 interface StatusOptions {
   watch?: boolean
@@ -33,6 +34,6 @@ export function addStatus(program: Command, run: Runner): void {
 }
 
 async function status(context: CommandContext, options: StatusOptions, where: string | undefined): Promise<void> {
-  const { showStatus } = await import('../dashboard/show-status.ts')
+  const { showStatus } = await import('../sessions/show-status.ts')
   await showStatus(context, where, { watch: options.watch ?? false, listenMs: options.listen * 1000 })
 }

@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { continuedDirectory } from '../latest-directory.ts'
+import { addCommand, lazily, type Runner } from './command.ts'
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
@@ -14,7 +13,7 @@ export function addSteering(program: Command, run: Runner): void {
     examples: [['murmur stop runs/mine', 'End the run that was started in runs/mine']],
   })
     .argument('[directory]', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
-    .action(run(stop))
+    .action(run(lazily(async () => (await import('../sessions/steer.ts')).stopRun)))
   addCommand(program, {
     name: 'rollback',
     summary: 'Return all sites to the best model or a checkpoint',
@@ -30,7 +29,7 @@ export function addSteering(program: Command, run: Runner): void {
   })
     .argument('[directory]', "Run directory of a training site that has the run's key", DEFAULT_DIRECTORY)
     .option('--to <checkpoint>', 'A checkpoint of this run (default: the best model)')
-    .action(run(rollback))
+    .action(run(lazily(async () => (await import('../sessions/steer.ts')).rollBack)))
   addCommand(program, {
     name: 'reset',
     summary: 'Give up a lost stage, slice or expert, and train it anew',
@@ -40,7 +39,7 @@ export function addSteering(program: Command, run: Runner): void {
   })
     .argument('<shard>', 'The stage, slice or expert to give up, such as stage-1 or expert-2')
     .option('-d, --directory <path>', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
-    .action(run(reset))
+    .action(run(lazily(async () => (await import('../sessions/steer.ts')).resetShard)))
   addCommand(program, {
     name: 'remove',
     summary: 'Remove a site from a run',
@@ -50,7 +49,7 @@ export function addSteering(program: Command, run: Runner): void {
   })
     .argument('<site>', 'Name or peer id of the site to remove')
     .option('-d, --directory <path>', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
-    .action(run(remove))
+    .action(run(lazily(async () => (await import('../sessions/steer.ts')).removeSite)))
   addCommand(program, {
     name: 'leave',
     summary: 'Withdraw this site from its run for good',
@@ -63,29 +62,5 @@ export function addSteering(program: Command, run: Runner): void {
       '--invitation <text>',
       'The invitation that this site joined with; needed only if it was made with --for and the peer is not running',
     )
-    .action(run(leave))
-}
-
-async function stop(context: CommandContext, _: object, directory: string): Promise<void> {
-  await (await import('../steer.ts')).stopRun(context, await continuedDirectory(context, directory))
-}
-
-async function rollback(context: CommandContext, { to }: { to?: string }, directory: string): Promise<void> {
-  await (await import('../steer.ts')).rollBack(context, await continuedDirectory(context, directory), to)
-}
-
-async function reset(context: CommandContext, { directory }: { directory: string }, shard: string): Promise<void> {
-  await (await import('../steer.ts')).resetShard(context, await continuedDirectory(context, directory), shard)
-}
-
-async function remove(context: CommandContext, { directory }: { directory: string }, site: string): Promise<void> {
-  await (await import('../steer.ts')).removeSite(context, await continuedDirectory(context, directory), site)
-}
-
-async function leave(
-  context: CommandContext,
-  { invitation }: { invitation?: string },
-  directory: string,
-): Promise<void> {
-  await (await import('../steer.ts')).leave(context, directory, invitation)
+    .action(run(lazily(async () => (await import('../sessions/steer.ts')).leave)))
 }

@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
-import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { addEnergyOptions } from '../energy-options.ts'
-import { modelPath } from '../fetch-models.ts'
-import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../peer-options.ts'
-import { addSettingOptions, type SettingOptions, withSettings } from '../setting-options.ts'
+import { modelPath } from '../../tasks/models/fetch-models.ts'
+import { addEnergyOptions } from '../options/energy-options.ts'
+import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../options/peer-options.ts'
+import { addSettingOptions, type SettingOptions, withSettings } from '../options/setting-options.ts'
+import type { CommandContext } from '../terminal/context.ts'
+import { addCommand, type Runner } from './command.ts'
 
 export function addTrain(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -30,10 +31,10 @@ async function train(
   path: string | undefined,
 ): Promise<void> {
   const { trainAlone } = await import('../../peer/launch.ts')
-  const { prepareStart } = await import('../prepare-run.ts')
-  const { showPeer } = await import('../peer-session.ts')
+  const { prepareStart } = await import('../../tasks/data/prepare-run.ts')
+  const { showPeer } = await import('../sessions/peer-session.ts')
   const { identified, own } = await prepareStart(context, path, { ...withSettings(options), isAlone: true })
-  const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'founder')
+  const chosen = await (await import('../options/site-flags.ts')).chosenOptions(context, options, 'founder')
   const weights = options.weights && (await modelPath(context, options.weights, { isStart: true }))
   await showPeer(
     context,

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { Batch, TrainingMemory } from '../engine/engine.ts'
 import type { Bindings } from '../engine/session.ts'
 import { feedsOf, parameterName, views } from '../engine/signature.ts'

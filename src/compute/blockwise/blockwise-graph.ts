@@ -1,6 +1,6 @@
+import { microBatches } from '../engine/batches.ts'
 import type { Batch, TrainingGraph } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
-import { microBatches } from '../engine/micro-batches.ts'
 import { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { loadRuntime } from '../engine/runtime.ts'
 import { releaseAll } from '../engine/session.ts'

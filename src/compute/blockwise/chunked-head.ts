@@ -1,4 +1,4 @@
-import { addScaled } from '../../core/vector.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import type { Batch } from '../engine/engine.ts'
 import type { Graph } from '../engine/graph.ts'
 import type { Measurement } from '../engine/measurement.ts'

@@ -1,6 +1,6 @@
-import { addScaled } from '../../core/vector.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
+import { microBatches } from '../engine/batches.ts'
 import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
-import { microBatches } from '../engine/micro-batches.ts'
 import { clipping } from '../optim/clip.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { range, reshape, type Tensor } from '@tensorflow/tfjs-core'
-import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
+import { layoutParameters, type ParameterLayout } from '../../core/model/layout.ts'
 import { type Graph, sizeOf } from '../engine/graph.ts'
 import { type OptimizeInit, optimize } from '../engine/optimize.ts'
 import { batchInput, batchOf } from '../engine/signature.ts'

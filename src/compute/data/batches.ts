@@ -1,4 +1,4 @@
-import type { RandomState } from '../../core/random.ts'
+import type { RandomState } from '../../core/math/random.ts'
 import type { Batch } from '../engine/engine.ts'
 
 /** An endless, seeded stream of training batches. Its position can be saved and restored exactly. */

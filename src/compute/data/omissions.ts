@@ -1,4 +1,4 @@
-import type { SkippedFile } from './corpus-document.ts'
+import type { SkippedFile } from './documents/corpus-document.ts'
 import type { Survey } from './files/survey-files.ts'
 
 /** What a site's files hold that its user may not expect to be lost, or to be read. No other peer may get it. */

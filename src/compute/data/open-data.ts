@@ -1,12 +1,12 @@
 import type { Batch } from '../engine/engine.ts'
 import type { BatchSource } from './batches.ts'
+import type { TextFormat } from './chat/text-format.ts'
 import type { FoundPrompt } from './examples/site-prompt.ts'
 import type { Omissions } from './omissions.ts'
-import type { TokenizerPlace } from './open-tokenizer.ts'
 import type { DetailCount } from './personal/detail-counts.ts'
 import type { Redaction } from './personal/redaction.ts'
-import type { TextFormat } from './text-format.ts'
-import type { TokenCacheInit } from './token-cache.ts'
+import type { TokenizerPlace } from './tokenizers/open-tokenizer.ts'
+import type { TokenCacheInit } from './tokens/token-cache.ts'
 
 /** One peer's view of a run's data, opened by the kinds of data in `registry.ts`. */
 export interface OpenData {

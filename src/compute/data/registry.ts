@@ -1,6 +1,6 @@
 import type * as z from 'zod'
 import { oneOf } from '../../core/settings/configurable.ts'
-import { imageData } from './image-data.ts'
+import { imageData } from './images/image-data.ts'
 import { textData } from './text-data.ts'
 
 /**

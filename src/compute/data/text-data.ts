@@ -1,15 +1,22 @@
 import * as z from 'zod'
 import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, path, settings } from '../../core/settings/setting.ts'
-import { documentData } from './document-data.ts'
+import { formatOfTokenizer } from './chat/text-format.ts'
+import { documentData } from './documents/document-data.ts'
 import { exampleData } from './examples/example-data.ts'
 import { readSettings } from './files/read-settings.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
-import { textTokenizer, tokenizer } from './open-tokenizer.ts'
-import { alpha, classesPerPartition, partitions, rejectOtherSkew, validation, withSkew } from './peer-partition.ts'
-import { shippedText } from './shipped-text.ts'
-import { formatOfTokenizer } from './text-format.ts'
+import {
+  alpha,
+  classesPerPartition,
+  partitions,
+  rejectOtherSkew,
+  validation,
+  withSkew,
+} from './partitions/peer-partition.ts'
+import { shippedText } from './paths/placeholders.ts'
 import { findTextFiles, type TextFiles, type TextInput } from './text-input.ts'
+import { textTokenizer, tokenizer } from './tokenizers/open-tokenizer.ts'
 
 const options = settings(
   { description: 'Documents, examples or conversations, cut into tokens by `tokenizer`.' },

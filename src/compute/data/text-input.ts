@@ -1,16 +1,16 @@
-import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
+import type { TextFormat } from './chat/text-format.ts'
+import type { CorpusDocument, SkippedFile } from './documents/corpus-document.ts'
 import type { ReadSettings } from './files/data-file.ts'
 import { invalidData } from './files/invalid-data.ts'
 import { refuseHeldOut, splitFiles } from './files/split-files.ts'
 import type { Split } from './files/split-names.ts'
 import { splitRows } from './files/split-rows.ts'
 import { type Survey, surveyFiles, surveyWarnings } from './files/survey-files.ts'
-import { findDocuments } from './find-documents.ts'
 import type { OpenDataInit } from './open-data.ts'
-import { placeholderContent } from './own-placeholder.ts'
-import type { TextFormat } from './text-format.ts'
-import type { TokenCacheInit } from './token-cache.ts'
-import type { Tokenizer } from './tokenizer.ts'
+import { findDocuments } from './paths/find-documents.ts'
+import { placeholderContent } from './paths/placeholders.ts'
+import type { Tokenizer } from './tokenizers/tokenizer.ts'
+import type { TokenCacheInit } from './tokens/token-cache.ts'
 
 /** Everything that decides how files become tokens. */
 export interface TextInput {

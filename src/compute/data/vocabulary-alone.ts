@@ -1,8 +1,8 @@
-import { random } from '../../core/random.ts'
+import { random } from '../../core/math/random.ts'
 import type { BatchSource } from './batches.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
-import { textTokenizer } from './open-tokenizer.ts'
 import type { TextConfig } from './text-data.ts'
+import { textTokenizer } from './tokenizers/open-tokenizer.ts'
 
 /** The source for a peer with nothing to train on. Each batch is empty. */
 const noBatches: BatchSource = {

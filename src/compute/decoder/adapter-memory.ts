@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { PlacedTensor } from '../engine/model-session.ts'
 import type { AdapterChanges } from '../models/adapter-changes.ts'
 import type { Matrix } from '../models/description.ts'

@@ -1,5 +1,4 @@
-import { keyValueBytes } from './network.ts'
-import { networkOf } from './network-of.ts'
+import { keyValueBytes, networkOf } from './network.ts'
 import type { WritingModel } from './open-generator.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { BlockStep, LentBlocks, SharedPrefix } from '../../core/lent-blocks.ts'
+import type { BlockStep, LentBlocks, SharedPrefix } from '../../core/model/lent-blocks.ts'
 import { ModelSession, type Placed } from '../engine/model-session.ts'
 import type { AdapterChanges } from '../models/adapter-changes.ts'
 import type { ModelMemory } from '../models/model-memory.ts'

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { pushed } from '../../core/pushed.ts'
+import { pushed } from '../../core/time/pushed.ts'
 import { Generation, type GenerationLimits } from '../generate/generation.ts'
 import { PromptLookup } from '../generate/prompt-lookup.ts'
 import { Review } from '../generate/review.ts'

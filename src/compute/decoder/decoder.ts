@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { LentBlocks, SharedPrefix } from '../../core/lent-blocks.ts'
+import type { LentBlocks, SharedPrefix } from '../../core/model/lent-blocks.ts'
 import type { AdapterChanges } from '../models/adapter-changes.ts'
 import { type Adapter, isSoftPrompt } from '../models/adapter-kinds.ts'
 import type { ModelMemory } from '../models/model-memory.ts'

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { ModelWriter } from '../engine/onnx/model-writer.ts'
 import type { Matrix } from '../models/description.ts'
 import { type ModelMemory, tensorOf } from '../models/model-memory.ts'

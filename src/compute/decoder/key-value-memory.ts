@@ -1,7 +1,7 @@
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
-import type { SharedPrefix } from '../../core/lent-blocks.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import type { SharedPrefix } from '../../core/model/lent-blocks.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { sizeOf } from '../engine/graph.ts'
 import type { Network } from './network.ts'
 

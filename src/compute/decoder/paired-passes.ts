@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Decoder } from './decoder.ts'
 
 /** The number of recent passes of each kind whose time is remembered. */

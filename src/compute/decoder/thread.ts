@@ -1,9 +1,9 @@
-import { abortable } from '../../core/abortable.ts'
-import { collectGarbage } from '../../core/collect-garbage.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
-import { startThread, type ThreadEnd } from '../../core/thread.ts'
-import { type CalledThread, ThreadCalls } from '../../core/thread-calls.ts'
+import { collectGarbage } from '../../core/machine/collect-garbage.ts'
+import type { BlockStep, LentBlocks } from '../../core/model/lent-blocks.ts'
+import { startThread, type ThreadEnd } from '../../core/threads/thread.ts'
+import { type CalledThread, ThreadCalls } from '../../core/threads/thread-calls.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { DecoderCalls, DecoderPiece } from './worker-protocol.ts'
 
 const endError = ({ how, cause }: ThreadEnd): MurmurError =>

@@ -1,4 +1,4 @@
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 import type { Decoder } from './decoder.ts'
 
 const PROMPT = 32

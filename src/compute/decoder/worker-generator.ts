@@ -1,5 +1,5 @@
-import { abortable } from '../../core/abortable.ts'
-import { pushed } from '../../core/pushed.ts'
+import { abortable } from '../../core/time/deadline.ts'
+import { pushed } from '../../core/time/pushed.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
 import { reservedTokens } from './decoder.ts'
 import { type ModelThread, openThread } from './thread.ts'

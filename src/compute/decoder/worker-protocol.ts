@@ -1,4 +1,4 @@
-import type { LentBlocks } from '../../core/lent-blocks.ts'
+import type { LentBlocks } from '../../core/model/lent-blocks.ts'
 import type { GeneratedToken, GenerationInit } from '../generate/token-generator.ts'
 import type { BlockSessionInit } from './block-session.ts'
 import type { CachedGenerator } from './cached-generator.ts'

@@ -1,14 +1,12 @@
 import type { InputSpec, Model } from '../models/model.ts'
-import type { Batch, TrainingGraph, TrainingMemory } from './engine.ts'
-import { gradientTensors } from './engine.ts'
+import { zeroBatch } from './batches.ts'
+import { type Batch, gradientTensors, type TrainingGraph, type TrainingMemory } from './engine.ts'
 import { evaluationGraph } from './evaluation-graph.ts'
 import { clipExamples, EXAMPLE_WEIGHTS } from './examples/clip-examples.ts'
-import type { Graph } from './graph.ts'
-import { sizeOf } from './graph.ts'
+import { type Graph, sizeOf } from './graph.ts'
 import { gradientName } from './signature.ts'
 import { accumulate, sumsIn } from './stage/accumulate.ts'
 import { openStep, type TracedEngine, traceTraining, trainingGraph } from './training-graph.ts'
-import { zeroBatch } from './zero-batch.ts'
 
 export interface ClippedGraphInit {
   /** Examples in a batch of an evaluation. */

@@ -1,5 +1,5 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 import type { Measurement } from './measurement.ts'

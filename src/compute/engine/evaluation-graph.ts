@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { Model } from '../models/model.ts'
 import type { Graph } from './graph.ts'
 import type { Measurement } from './measurement.ts'

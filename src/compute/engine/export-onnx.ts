@@ -1,6 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
 import { MurmurError } from '../../core/errors.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { InputSpec, NamedTensors } from '../models/model.ts'
 import type { Graph } from './graph.ts'
 import { serialize } from './onnx/serialize.ts'

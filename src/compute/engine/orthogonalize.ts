@@ -1,8 +1,8 @@
 import * as tf from '@tensorflow/tfjs-core'
-import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
-import { sharedFloats } from '../../core/parameters.ts'
-import { Semaphore } from '../../core/semaphore.ts'
-import { copyVector } from '../../core/vector.ts'
+import { layoutParameters, type ParameterLayout } from '../../core/model/layout.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
+import { copyVector } from '../../core/vectors/vector.ts'
 import type { Engine, InferenceGraph } from './engine.ts'
 
 /**

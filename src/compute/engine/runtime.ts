@@ -1,7 +1,7 @@
 import type { InferenceSession } from 'onnxruntime-node'
 import { requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { setNativeEnvironment } from '../../core/native-environment.ts'
+import { setNativeEnvironment } from '../../core/machine/native-environment.ts'
 import type { TracedBackend } from './engine.ts'
 import { runtimeRemedy } from './platforms.ts'
 

@@ -1,4 +1,4 @@
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { type Lease, Leases } from './leases.ts'
 import { type NativeSession, type NativeSessionInit, openNativeSession, type Runtime } from './runtime.ts'
 

@@ -1,5 +1,5 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import { type Batch, gradientTensors, type ReadMemory, type TrainingMemory } from './engine.ts'
 import type { Bindings } from './session.ts'

@@ -1,5 +1,5 @@
 import { usage } from '../../core/errors.ts'
-import { type Random, random } from '../../core/random.ts'
+import { type Random, random } from '../../core/math/random.ts'
 import { hasPenalties, penalize } from './penalties.ts'
 import { withProbability } from './probabilities.ts'
 import { type Sampler, sampler } from './sampler.ts'

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { Tokenizer } from '../data/tokenizer.ts'
+import type { Tokenizer } from '../data/tokenizers/tokenizer.ts'
 import type { SamplerInit } from './sampler.ts'
 import type { GeneratedToken, TokenGenerator } from './token-generator.ts'
 

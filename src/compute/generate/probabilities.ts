@@ -1,4 +1,4 @@
-import { topK } from '../../core/top-k.ts'
+import { topK } from '../../core/vectors/top-k.ts'
 import { mostProbable, relativeProbabilities, sum } from './sampler.ts'
 import type { GeneratedToken, ReviewedToken } from './token-generator.ts'
 

@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { Random } from '../../core/random.ts'
-import { topK as largest } from '../../core/top-k.ts'
+import type { Random } from '../../core/math/random.ts'
+import { topK as largest } from '../../core/vectors/top-k.ts'
 
 export interface SamplerInit {
   /**

@@ -1,6 +1,6 @@
+import { textBytes } from '../data/chat/text-format.ts'
 import { type Answer, answersOf, answerText } from '../data/examples/answers.ts'
 import type { ExampleSet } from '../data/examples/example-set.ts'
-import { textBytes } from '../data/text-format.ts'
 import { type AnsweringModel, type GeneratedAnswer, generateAnswers } from './generated-answers.ts'
 
 export interface ExampleScore {

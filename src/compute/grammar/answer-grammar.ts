@@ -1,4 +1,4 @@
-import { callHead } from '../data/tool-syntax.ts'
+import { callHead } from '../data/chat/tool-syntax.ts'
 import type { CallConstraint, Constraint } from './constraint.ts'
 import { choice, literal, Rules } from './rules.ts'
 import { SchemaGrammar } from './schema-grammar.ts'

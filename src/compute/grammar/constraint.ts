@@ -1,4 +1,4 @@
-import type { CallSyntax } from '../data/tool-syntax.ts'
+import type { CallSyntax } from '../data/chat/tool-syntax.ts'
 
 /** A JSON Schema as a client sent it. */
 export interface GivenSchema {

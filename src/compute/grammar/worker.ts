@@ -1,6 +1,6 @@
 import type { CompiledGrammar, GrammarCompiler, GrammarMatcher } from '@mlc-ai/web-xgrammar'
-import { runThread } from '../../core/thread.ts'
-import { type CallPort, ThreadCalls } from '../../core/thread-calls.ts'
+import { runThread } from '../../core/threads/thread.ts'
+import { type CallPort, ThreadCalls } from '../../core/threads/thread-calls.ts'
 import { TokenMask } from '../generate/token-mask.ts'
 import { answerGrammar } from './answer-grammar.ts'
 import type { Constraint } from './constraint.ts'

@@ -1,4 +1,4 @@
-import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
+import type { BlockStep, LentBlocks } from '../../core/model/lent-blocks.ts'
 
 /** Chains groups of a model's blocks for inference. Each group may be computed here, or by another thread or peer. */
 export class BlockRow implements LentBlocks {

@@ -1,4 +1,4 @@
-import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
+import type { BlockStep, LentBlocks } from '../../core/model/lent-blocks.ts'
 import type { StepDecoder } from '../decoder/cached-generator.ts'
 import type { DecoderStep } from '../decoder/decoder.ts'
 import type { PythonWorker } from '../pytorch/python-worker.ts'

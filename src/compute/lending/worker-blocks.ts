@@ -1,4 +1,4 @@
-import type { LentBlocks } from '../../core/lent-blocks.ts'
+import type { LentBlocks } from '../../core/model/lent-blocks.ts'
 import { openThread } from '../decoder/thread.ts'
 import type { BlocksPiece } from '../decoder/worker-protocol.ts'
 

@@ -1,6 +1,6 @@
-import { createArena } from '../../core/arena.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { addScaled } from '../../core/vector.ts'
+import { createArena } from '../../core/vectors/arena.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import { type AdapterSettings, adaptedLayers } from './adapter.ts'
 import type { Model } from './model.ts'
 import { type ModelMemory, tensorOf } from './model-memory.ts'

@@ -1,5 +1,5 @@
-import { layoutParameters } from '../../core/layout.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import { layoutParameters } from '../../core/model/layout.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { BaseWeights } from '../weights/base-weights.ts'
 import type { FrozenModel, StoredBase } from './frozen-model.ts'
 import type { SequenceModel } from './model.ts'

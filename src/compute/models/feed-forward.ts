@@ -1,5 +1,5 @@
 import * as tf from '@tensorflow/tfjs-core'
-import { expertName } from '../../core/expert-layout.ts'
+import { expertName } from '../../core/model/shard-layout.ts'
 import { defaultCopyShare, type ExpertSettings } from './expert-settings.ts'
 import { expertShares } from './expert-shares.ts'
 import { normal } from './initialize.ts'

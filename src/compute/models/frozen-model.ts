@@ -1,4 +1,4 @@
-import type { TextFormat } from '../data/text-format.ts'
+import type { TextFormat } from '../data/chat/text-format.ts'
 import type { StoredTensor } from '../weights/stored-tensor.ts'
 import type { ModelMemory } from './model-memory.ts'
 import type { ModelOutline } from './outline.ts'

@@ -1,4 +1,4 @@
-import type { TensorSpec } from '../../core/layout.ts'
+import type { TensorSpec } from '../../core/model/layout.ts'
 import type { AdapterSettings } from './adapter.ts'
 
 // The sum of two LoRAs is one LoRA with their ranks side by side. So a shared adapter and a site's expert are computed, served and

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 
 /** Parameters in memory that threads can share. */
 export interface ModelMemory {

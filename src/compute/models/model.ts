@@ -1,6 +1,6 @@
 import type { Scalar, Tensor } from '@tensorflow/tfjs-core'
-import type { TensorSpec } from '../../core/layout.ts'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
+import type { TensorSpec } from '../../core/model/layout.ts'
 import type { ModelMemory } from './model-memory.ts'
 
 /** Named tensors: a model's parameters, or a batch's inputs. */

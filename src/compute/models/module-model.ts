@@ -1,7 +1,6 @@
 import { type Scalar, Tensor } from '@tensorflow/tfjs-core'
 import type { LayersModel } from '@tensorflow/tfjs-layers'
-import { withMathRandom } from '../../core/math-random.ts'
-import { random } from '../../core/random.ts'
+import { random, withMathRandom } from '../../core/math/random.ts'
 import { groupsAsParts } from '../../run/migrations/model-file.ts'
 import { onBackend } from '../engine/active-backend.ts'
 import { loadJavascript } from '../engine/eager/javascript.ts'

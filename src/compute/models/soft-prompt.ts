@@ -1,6 +1,6 @@
 import * as tf from '@tensorflow/tfjs-core'
-import type { TensorSpec } from '../../core/layout.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import type { TensorSpec } from '../../core/model/layout.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 import type { Model, ModelPart, NamedTensors, Packing } from './model.ts'
 
 /** The one tensor of prompt tuning, [virtual tokens, width], under PEFT's name. Its rows stand in for rows of the token table. */

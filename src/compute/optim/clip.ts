@@ -1,5 +1,5 @@
-import type { GradientNorms } from '../../core/step-scaling.ts'
-import { sumOfSquares } from '../../core/vector.ts'
+import type { GradientNorms } from '../../core/model/step-scaling.ts'
+import { sumOfSquares } from '../../core/vectors/vector.ts'
 
 export interface Clipping {
   /** Euclidean norm of the gradient; NaN or infinite if an element is. */

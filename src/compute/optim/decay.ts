@@ -1,4 +1,4 @@
-import type { ParameterLayout, TensorSpec } from '../../core/layout.ts'
+import type { ParameterLayout, TensorSpec } from '../../core/model/layout.ts'
 
 /** Range of a parameter vector to which weight decay applies, or does not apply. */
 export interface DecayRange {

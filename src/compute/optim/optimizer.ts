@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { TrainingGraph } from '../engine/engine.ts'
 import type { Pooling } from './pooling.ts'

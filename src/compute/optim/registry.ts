@@ -1,5 +1,5 @@
 import type * as z from 'zod'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import { oneOf } from '../../core/settings/configurable.ts'
 import { adamw } from './adamw.ts'
 import { muon } from './muon.ts'

@@ -1,9 +1,9 @@
 import * as z from 'zod'
-import { simdFor } from '../../core/arena.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, settings } from '../../core/settings/setting.ts'
-import { addScaled, blend } from '../../core/vector.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import { addScaled, blend } from '../../core/vectors/vector.ts'
 import { decayRanges } from './decay.ts'
 import { learningRate, type Optimizer } from './optimizer.ts'
 

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 
 /**
  * Updates the tensors that hold statistics, such as a moving mean, which the optimizer must not update

@@ -1,6 +1,6 @@
 import * as z from 'zod'
+import type { GradientNorms } from '../../core/model/step-scaling.ts'
 import { keyDocumentation } from '../../core/settings/setting.ts'
-import type { GradientNorms } from '../../core/step-scaling.ts'
 import { type Clipping, clipping } from './clip.ts'
 import { createOptimizer, type OptimizerConfig } from './registry.ts'
 

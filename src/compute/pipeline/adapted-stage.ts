@@ -1,5 +1,5 @@
-import type { Arena } from '../../core/arena.ts'
-import type { PassPacking, StageHost } from '../../core/stage-host.ts'
+import type { PassPacking, StageHost } from '../../core/model/shard-host.ts'
+import type { Arena } from '../../core/vectors/arena.ts'
 import { examplesOf } from '../data/examples/example-batch.ts'
 import { sharedPrefix } from '../data/examples/pack-examples.ts'
 import type { OpenData } from '../data/open-data.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /** The kinds of passes, the most urgent first: a backward pass frees memory, and lets another peer go on. */
 const passes = ['head', 'backward', 'forward'] as const

@@ -1,6 +1,6 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
-import { allFinite, blend } from '../../core/vector.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable } from '../../core/time/deadline.ts'
+import { allFinite, blend } from '../../core/vectors/vector.ts'
 import type { ComputingQueue } from './computing-queue.ts'
 
 /** The tolerance within which the shares of a step add up to 1. */

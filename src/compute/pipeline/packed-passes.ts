@@ -1,6 +1,6 @@
 import { sum } from 'd3-array'
 import { MurmurError } from '../../core/errors.ts'
-import { MOST_SPANS, type PassPacking } from '../../core/stage-host.ts'
+import { MOST_SPANS, type PassPacking } from '../../core/model/shard-host.ts'
 import type { Example } from '../data/examples/encode-conversation.ts'
 import { sharedPrefix } from '../data/examples/pack-examples.ts'
 import type { Batch } from '../engine/engine.ts'

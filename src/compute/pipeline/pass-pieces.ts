@@ -1,5 +1,5 @@
-import type { PassPacking } from '../../core/stage-host.ts'
-import { addScaled } from '../../core/vector.ts'
+import type { PassPacking } from '../../core/model/shard-host.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import type { Elements } from '../engine/session.ts'
 import type { SequenceGraphs } from './adapted-stage.ts'
 import { rowsOf } from './packed-passes.ts'

@@ -1,5 +1,5 @@
-import type { Arena } from '../../core/arena.ts'
-import { addScaled, blend } from '../../core/vector.ts'
+import type { Arena } from '../../core/vectors/arena.ts'
+import { addScaled, blend } from '../../core/vectors/vector.ts'
 
 /**
  * Predicts a stage's parameters after the next update, which is assumed to move them as the last one did (PipeOptim,

@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import type { StageHost } from '../../core/stage-host.ts'
+import type { StageHost } from '../../core/model/shard-host.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { BackendName, TrainingMemory } from '../engine/engine.ts'
 import type { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { type Compute, ComputingQueue } from './computing-queue.ts'

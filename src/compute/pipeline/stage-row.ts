@@ -1,4 +1,4 @@
-import type { PassPacking } from '../../core/stage-host.ts'
+import type { PassPacking } from '../../core/model/shard-host.ts'
 import type { Elements } from '../engine/session.ts'
 import type { RowGraph, RowSlot } from '../engine/stage/row-graph.ts'
 

@@ -1,4 +1,4 @@
-import type { SecretRandom } from '../../core/secret-random.ts'
+import type { SecretRandom } from '../../core/math/secret-random.ts'
 import type { BatchSource } from '../data/batches.ts'
 import type { Examples } from '../data/open-data.ts'
 

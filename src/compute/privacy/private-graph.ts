@@ -1,5 +1,5 @@
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
-import type { SecretRandom } from '../../core/secret-random.ts'
+import type { SecretRandom } from '../../core/math/secret-random.ts'
 import { compileClipped } from '../engine/clipped-graph.ts'
 import {
   type BuiltInBackend,

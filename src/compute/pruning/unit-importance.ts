@@ -1,5 +1,5 @@
-import { layoutParameters } from '../../core/layout.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import { layoutParameters } from '../../core/model/layout.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Model } from '../models/model.ts'
 import type { ModelMemory } from '../models/model-memory.ts'

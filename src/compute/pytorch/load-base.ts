@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
-import { obtainableMemory } from '../../core/free-memory.ts'
-import { addGpuProcess } from '../../core/gpu-processes.ts'
+import { obtainableMemory } from '../../core/machine/free-memory.ts'
+import { addGpuProcess } from '../../core/machine/gpu-processes.ts'
 import type { TransformersModel } from '../models/frozen-model.ts'
 import { type DeviceReport, gpuWarning } from './choose-pytorch.ts'
 import { PythonWorker } from './python-worker.ts'

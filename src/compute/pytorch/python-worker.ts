@@ -1,12 +1,12 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import type { FileHandle } from 'node:fs/promises'
-import { systemClock } from '../../core/clock.ts'
-import { copyBytes } from '../../core/copy-bytes.ts'
-import { withDeadline } from '../../core/deadline.ts'
+import { copyBytes } from '../../core/bytes/copy-bytes.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { type ErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
-import { addChildTime } from '../../core/processor-time.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { Semaphore } from '../../core/semaphore.ts'
+import { addChildTime } from '../../core/machine/processor-time.ts'
+import { systemClock } from '../../core/time/clock.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
 import { type MemoryAddress, openShared, readShared, writeShared } from './shared-memory.ts'
 
 export const INSTALL_PYTORCH =

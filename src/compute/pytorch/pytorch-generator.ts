@@ -1,4 +1,4 @@
-import { abortable } from '../../core/abortable.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import { Generation, type GenerationLimits } from '../generate/generation.ts'
 import { Review } from '../generate/review.ts'
 import type {

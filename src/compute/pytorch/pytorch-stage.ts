@@ -1,4 +1,4 @@
-import { rawBytes } from '../../core/raw-bytes.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import type { Batch, TrainingMemory } from '../engine/engine.ts'
 import type { SequenceGraphs } from '../pipeline/adapted-stage.ts'
 import type { PythonWorker } from './python-worker.ts'

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { TracedBackend } from '../engine/engine.ts'
 import {
   type DeviceFeeds,

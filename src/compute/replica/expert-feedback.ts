@@ -1,7 +1,7 @@
-import type { Arena } from '../../core/arena.ts'
-import { isExpert, layoutShards } from '../../core/expert-layout.ts'
-import type { ParameterLayout, Shard } from '../../core/layout.ts'
-import { addScaled, blend, copyVector } from '../../core/vector.ts'
+import type { ParameterLayout, Shard } from '../../core/model/layout.ts'
+import { isExpert, layoutShards } from '../../core/model/shard-layout.ts'
+import type { Arena } from '../../core/vectors/arena.ts'
+import { addScaled, blend, copyVector } from '../../core/vectors/vector.ts'
 import type { TrainingGraph } from '../engine/engine.ts'
 
 interface ExpertFeedbackComponents {

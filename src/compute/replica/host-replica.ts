@@ -1,6 +1,7 @@
-import type { Arena } from '../../core/arena.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
-import { addScaled, allFinite, copyVector, dotProduct } from '../../core/vector.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import type { Arena } from '../../core/vectors/arena.ts'
+import { addScaled, allFinite, copyVector, dotProduct } from '../../core/vectors/vector.ts'
+import { microBatches, microBatchSeed } from '../engine/batches.ts'
 import {
   type BackendName,
   type Batch,
@@ -12,7 +13,6 @@ import {
   type TrainingMemory,
 } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
-import { microBatches, microBatchSeed } from '../engine/micro-batches.ts'
 import type { OptimizerFactory } from '../optim/optimizer.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { Statistics } from '../optim/statistics.ts'

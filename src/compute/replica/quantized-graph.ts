@@ -1,4 +1,4 @@
-import { sharedFloats } from '../../core/parameters.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 import type { WeightFormat } from '../decoder/weight-format.ts'
 import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
 import type { Model } from '../models/model.ts'

@@ -1,6 +1,6 @@
-import { simdFor } from '../../core/arena.ts'
-import type { MomentShares, Moments } from '../../core/parameters.ts'
-import { blend, sumOfSquares } from '../../core/vector.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import type { MomentShares, Moments } from '../../core/vectors/parameters.ts'
+import { blend, sumOfSquares } from '../../core/vectors/vector.ts'
 import type { OptimizerConfig } from '../optim/registry.ts'
 import type { Replica } from './replica.ts'
 

@@ -1,5 +1,5 @@
-import type { ParameterLayout, TensorSpec } from '../../core/layout.ts'
-import type { GradientNorms } from '../../core/step-scaling.ts'
+import type { ParameterLayout, TensorSpec } from '../../core/model/layout.ts'
+import type { GradientNorms } from '../../core/model/step-scaling.ts'
 import type { BackendName, Batch, MeasureInit } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { Pooling } from '../optim/pooling.ts'

@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
-import { collectGarbage } from '../../core/collect-garbage.ts'
-import { Semaphore } from '../../core/semaphore.ts'
+import { collectGarbage } from '../../core/machine/collect-garbage.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
 import type { Batch, GradientInit, TrainingGraph } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
 

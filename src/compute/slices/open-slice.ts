@@ -1,4 +1,4 @@
-import type { SliceHost } from '../../core/slice-host.ts'
+import type { SliceHost } from '../../core/model/shard-host.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { openHead } from '../engine/stage/head-graph.ts'

@@ -1,6 +1,8 @@
-import type { Arena } from '../../core/arena.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import type { SliceHost, StageHost } from '../../core/model/shard-host.ts'
+import { ALONE, type StepScaling } from '../../core/model/step-scaling.ts'
+import type { Arena } from '../../core/vectors/arena.ts'
 import {
   type Applied,
   type GradientReducer,
@@ -9,11 +11,8 @@ import {
   type Stamp,
   sharedFloats,
   type Trial,
-} from '../../core/parameters.ts'
-import type { SliceHost } from '../../core/slice-host.ts'
-import type { StageHost } from '../../core/stage-host.ts'
-import { ALONE, type StepScaling } from '../../core/step-scaling.ts'
-import { allFinite, copyVector } from '../../core/vector.ts'
+} from '../../core/vectors/parameters.ts'
+import { allFinite, copyVector } from '../../core/vectors/vector.ts'
 import type { BatchSource } from '../data/batches.ts'
 import type { Batch } from '../engine/engine.ts'
 import { poolingAt } from '../optim/pooling.ts'

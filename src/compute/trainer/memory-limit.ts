@@ -1,7 +1,7 @@
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
-import { isExpert } from '../../core/expert-layout.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import { isExpert } from '../../core/model/shard-layout.ts'
 import { type OptimizerConfig, optimizerState } from '../optim/registry.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { Arena } from '../../core/arena.ts'
+import type { Arena } from '../../core/vectors/arena.ts'
 import { epochSteps } from '../data/open-data.ts'
 import { joinedSettings } from '../models/joined-adapter.ts'
 import { hasSiteExperts } from '../models/registry.ts'

@@ -1,14 +1,19 @@
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { layoutModel, layoutPath } from '../../core/expert-layout.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
-import { type Division, layoutSplitShard, splitShardName } from '../../core/split-layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import {
+  type Division,
+  layoutModel,
+  layoutPath,
+  layoutSplitShard,
+  splitShardName,
+} from '../../core/model/shard-layout.ts'
 import type { OpenData, OpenDataInit } from '../data/open-data.ts'
-import { textTokenizer } from '../data/open-tokenizer.ts'
 import { type DataConfig, openData } from '../data/registry.ts'
 import { makeOwnRouter, makeRouter } from '../data/routing/make-router.ts'
 import { type TextConfig, textData } from '../data/text-data.ts'
-import type { TokenCacheInit } from '../data/token-cache.ts'
+import { textTokenizer } from '../data/tokenizers/open-tokenizer.ts'
+import type { TokenCacheInit } from '../data/tokens/token-cache.ts'
 import { vocabularyAlone } from '../data/vocabulary-alone.ts'
 import { createBase } from '../models/create-frozen.ts'
 import { distilled } from '../models/distilled.ts'

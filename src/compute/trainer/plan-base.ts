@@ -1,4 +1,4 @@
-import { freeMemory } from '../../core/free-memory.ts'
+import { freeMemory } from '../../core/machine/free-memory.ts'
 import { rowsPerPass } from '../blockwise/blockwise-graph.ts'
 import { type BasePlan, isBlockwise, prepareBase } from '../blockwise/prepare-base.ts'
 import { packShapes } from '../data/examples/pack-examples.ts'

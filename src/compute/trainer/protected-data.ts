@@ -1,5 +1,5 @@
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
-import type { SecretRandom } from '../../core/secret-random.ts'
+import type { SecretRandom } from '../../core/math/secret-random.ts'
 import type { OpenData } from '../data/open-data.ts'
 import type { Model } from '../models/model.ts'
 import { poissonBatches } from '../privacy/poisson-batches.ts'

@@ -1,5 +1,5 @@
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
-import type { Division } from '../../core/split-layout.ts'
+import type { Division } from '../../core/model/shard-layout.ts'
 import { isBlockwise } from '../blockwise/prepare-base.ts'
 import { type BackendName, isEager, type TracedBackend } from '../engine/engine.ts'
 import { type BackendOrder, type FallbackInit, onFirstBackend } from '../engine/fallback.ts'

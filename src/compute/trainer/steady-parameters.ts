@@ -1,4 +1,4 @@
-import { type Stamp, sharedFloats } from '../../core/parameters.ts'
+import { type Stamp, sharedFloats } from '../../core/vectors/parameters.ts'
 
 /** The state in which the trainer may write the parameters. */
 const CHANGING = 0

@@ -1,9 +1,9 @@
-import { createArena, simdFor } from '../../core/arena.ts'
-import { copyBytes } from '../../core/copy-bytes.ts'
+import { copyBytes } from '../../core/bytes/copy-bytes.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
 import type { Loops } from '../../core/simd/loops.ts'
-import { allFinite } from '../../core/vector.ts'
+import { createArena, simdFor } from '../../core/vectors/arena.ts'
+import { allFinite } from '../../core/vectors/vector.ts'
 import { StoredRows } from './row-order.ts'
 import { formatOf, type StoredTensor, storedBytes } from './stored-tensor.ts'
 

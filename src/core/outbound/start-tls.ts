@@ -4,7 +4,7 @@ import { readFile, stat } from 'node:fs/promises'
 import { isIP, type Socket } from 'node:net'
 import { connect, createSecureContext, getCACertificates, type SecureContext, type TLSSocket } from 'node:tls'
 import { messageOf } from '../errors.ts'
-import { expandHome } from '../expand-home.ts'
+import { expandHome } from '../files/home-directory.ts'
 import { ConnectError } from './connect-error.ts'
 
 interface Trust {

@@ -1,4 +1,4 @@
-import { decodeBase64 } from '../base64.ts'
+import { decodeBase64 } from '../bytes/base64.ts'
 import { loopsModule } from './module.ts'
 
 /** Shared WebAssembly memory. TypeScript declares it for browsers only. */

@@ -1,4 +1,4 @@
-import type { ExchangeFailure } from '../../core/telemetry.ts'
+import type { ExchangeFailure } from '../../core/events/telemetry.ts'
 
 /**
  * One averaging exchange, the micro-batches that a peer sent to the next stage of the model in about a second, or a question that another

@@ -1,4 +1,4 @@
-import type { ExchangeCounts } from '../../core/exchange-counts.ts'
+import type { ExchangeCounts } from '../../core/events/exchange-counts.ts'
 import type { EdgeState, PeerState, StalenessDistribution } from './state.ts'
 
 /** `GET /api/peer?id=<id>&at=<ms>`: everything known about one peer. 404 if no record names it by then. */

@@ -1,4 +1,4 @@
-import type { DataUnit } from '../../core/data-unit.ts'
+import type { DataUnit } from '../../core/events/data-unit.ts'
 import type { Curves } from './curves.ts'
 
 /** `GET /api/runs`: all runs recorded in a directory, the newest first. */

@@ -1,4 +1,4 @@
-import type { Recorded, StepEvent } from '../../core/telemetry.ts'
+import type { Recorded, StepEvent } from '../../core/events/telemetry.ts'
 import { parseEvent } from '../../run/records/read-events.ts'
 import { readBytes } from '../sources/event-file.ts'
 

@@ -1,6 +1,6 @@
 import { basename, resolve } from 'node:path'
-import type { Clock } from '../../core/clock.ts'
-import { dataUnit } from '../../core/data-unit.ts'
+import { dataUnit } from '../../core/events/data-unit.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { RunList, RunState, RunSummary } from '../api/runs.ts'
 import { fileSize } from '../sources/event-file.ts'
 import { type EventFile, findEventFiles } from '../sources/find-event-files.ts'

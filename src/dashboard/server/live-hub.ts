@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { EventStream } from '../../http/event-stream.ts'
 import type { RunInfo } from '../api/run.ts'
 import type { StreamEvents } from '../api/stream.ts'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Routes } from '../../http/http-server.ts'
 import type { PageFiles } from '../../http/page-files.ts'
 import type { MetricsPage } from '../metrics/metrics-page.ts'

@@ -1,7 +1,7 @@
 import type { Context } from 'hono'
 import { compress } from 'hono/compress'
 import { etag } from 'hono/etag'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { errorBody, type Routes } from '../../http/http-server.ts'
 import type { PageFiles } from '../../http/page-files.ts'
 import { addPage } from '../../http/page-route.ts'

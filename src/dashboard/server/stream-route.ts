@@ -1,7 +1,7 @@
 import type { HttpBindings } from '@hono/node-server'
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response'
 import type { Context } from 'hono'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { EventStream } from '../../http/event-stream.ts'
 import { errorBody } from '../../http/http-server.ts'
 import { Changes } from '../view/changes.ts'

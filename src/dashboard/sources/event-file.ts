@@ -1,6 +1,6 @@
 import { open, stat } from 'node:fs/promises'
-import { failedTo, ignoreErrno, storageError } from '../../core/storage.ts'
-import type { Recorded } from '../../core/telemetry.ts'
+import type { Recorded } from '../../core/events/telemetry.ts'
+import { failedTo, ignoreErrno, storageError } from '../../core/files/storage.ts'
 import { MAX_LINE, parseEvent } from '../../run/records/read-events.ts'
 
 /** A place in a file of events, just after a whole line. */

@@ -1,7 +1,7 @@
 import { open, readdir, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { isErrno, storageError } from '../../core/storage.ts'
+import { isErrno, storageError } from '../../core/files/storage.ts'
 import { ROUNDS, runPaths, runStorageError } from '../../run/checkpoint/run-directory.ts'
 
 export interface EventFile {

@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import type { Recorded } from '../../core/telemetry.ts'
+import type { Recorded } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
 import type { SourceInfo } from '../api/run.ts'
 import { MemoryLog, type MemoryPosition } from '../timeline/memory-log.ts'

@@ -1,4 +1,4 @@
-import type { RunReport } from '../../core/run-report.ts'
+import type { RunReport } from '../../core/events/run-report.ts'
 import type { SourceInfo, TextTable } from '../api/run.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import type { Timeline } from '../timeline/timeline.ts'

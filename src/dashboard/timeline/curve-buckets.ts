@@ -1,4 +1,3 @@
-import { areMany } from '../../core/spread.ts'
 import {
   ALL_PEERS,
   ALL_SHARDS,
@@ -6,7 +5,8 @@ import {
   type ExchangeEvent,
   type Recorded,
   type StatusEvent,
-} from '../../core/telemetry.ts'
+} from '../../core/events/telemetry.ts'
+import { areMany } from '../../core/mesh/spread.ts'
 import { MOST_METRICS } from '../../run/records/report-schema.ts'
 import { servesOthers } from '../../run/records/run-length.ts'
 import type { CurveName, Curves, Series } from '../api/curves.ts'

@@ -1,5 +1,5 @@
-import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
-import type { AnswerEvent, CallsEvent, ExchangeEvent, Recorded } from '../../core/telemetry.ts'
+import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/events/exchange-counts.ts'
+import type { AnswerEvent, CallsEvent, ExchangeEvent, Recorded } from '../../core/events/telemetry.ts'
 import type { EdgeState } from '../api/state.ts'
 
 /** The exchanges in one direction of a pair, as one of the two peers reports them. */

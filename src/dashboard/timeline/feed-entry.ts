@@ -1,4 +1,4 @@
-import type { ExchangeEvent, Recorded } from '../../core/telemetry.ts'
+import type { ExchangeEvent, Recorded } from '../../core/events/telemetry.ts'
 import type { FeedEntry } from '../api/feed.ts'
 import type { Heartbeat, Observation } from './observation.ts'
 import { isRestart, type PeerRecord } from './peer-record.ts'

@@ -1,6 +1,6 @@
-import type { SiteDelivery } from '../../core/delivery.ts'
-import type { Recorded } from '../../core/telemetry.ts'
-import type { Wait } from '../../core/wait.ts'
+import type { SiteDelivery } from '../../core/events/delivery.ts'
+import type { Recorded } from '../../core/events/telemetry.ts'
+import type { Wait } from '../../core/events/wait.ts'
 import type { Status } from '../../network/membership/status.ts'
 
 /** What the dashboard receives: events that peers recorded, and heartbeats that they published. */

@@ -1,4 +1,4 @@
-import { distinctName } from '../../core/peer-name.ts'
+import { distinctName } from '../../core/mesh/peer-name.ts'
 import type { Observation } from './observation.ts'
 
 /** The fewest characters of an id in a name. They come from its end, because all Ed25519 ids begin alike. */

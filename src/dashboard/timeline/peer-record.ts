@@ -1,6 +1,5 @@
-import type { SiteDelivery } from '../../core/delivery.ts'
-import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
-import { lossWindow } from '../../core/loss-window.ts'
+import type { SiteDelivery } from '../../core/events/delivery.ts'
+import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/events/exchange-counts.ts'
 import {
   ALL_PEERS,
   ALL_SHARDS,
@@ -13,8 +12,9 @@ import {
   type StatusEvent,
   type TrainerEvent,
   type WarningEvent,
-} from '../../core/telemetry.ts'
-import type { Wait } from '../../core/wait.ts'
+} from '../../core/events/telemetry.ts'
+import type { Wait } from '../../core/events/wait.ts'
+import { lossWindow } from '../../core/math/loss-window.ts'
 import type { Status } from '../../network/membership/status.ts'
 import { addToCurve, type Curve, emptyCurve } from '../../run/records/curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from '../../run/records/exchange-totals.ts'

@@ -1,4 +1,4 @@
-import type { CallsEvent, Recorded } from '../../core/telemetry.ts'
+import type { CallsEvent, Recorded } from '../../core/events/telemetry.ts'
 import type { Observation } from './observation.ts'
 import { LONGEST_MS } from './reported-exchanges.ts'
 

@@ -1,4 +1,4 @@
-import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/telemetry.ts'
+import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/events/telemetry.ts'
 import { isOutcome } from '../../run/records/event-schema.ts'
 import type { Observation } from './observation.ts'
 

@@ -1,5 +1,5 @@
-import { median } from '../../core/median.ts'
-import { areMany } from '../../core/spread.ts'
+import { median } from '../../core/math/median.ts'
+import { areMany } from '../../core/mesh/spread.ts'
 import { allowedSilence } from '../../network/membership/status.ts'
 import type { Alert } from '../api/alert.ts'
 import { addAnswer, addCalls, addExchange, type EdgeRecord, edgeId } from './edge-record.ts'

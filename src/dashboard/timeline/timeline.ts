@@ -1,4 +1,4 @@
-import { Semaphore } from '../../core/semaphore.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
 import type { Alert } from '../api/alert.ts'
 import type { Curves } from '../api/curves.ts'
 import type { Exchange, ExchangePage } from '../api/exchange.ts'

@@ -1,4 +1,4 @@
-import { areMany, highOutliers, histogramOf, quartilesOf } from '../../core/spread.ts'
+import { areMany, highOutliers, histogramOf, quartilesOf } from '../../core/mesh/spread.ts'
 import type { Distribution } from '../api/overview.ts'
 import type { PeerState } from '../api/state.ts'
 

@@ -1,5 +1,5 @@
 import prettyMilliseconds from 'pretty-ms'
-import { areMany, quartilesOf } from '../../core/spread.ts'
+import { areMany, quartilesOf } from '../../core/mesh/spread.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import { type Swarm, usualInterval } from '../timeline/swarm-record.ts'
 import { distributionsOf, type Sample } from './distributions.ts'

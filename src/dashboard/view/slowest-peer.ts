@@ -1,6 +1,6 @@
 import { percent } from '../../browser/format.ts'
-import { median } from '../../core/median.ts'
-import { splitIndexOf } from '../../core/split-layout.ts'
+import { median } from '../../core/math/median.ts'
+import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import type { PeerState, Totals } from '../api/state.ts'
 import type { PeerRecord } from '../timeline/peer-record.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'

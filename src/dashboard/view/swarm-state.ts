@@ -1,4 +1,4 @@
-import { dataUnit } from '../../core/data-unit.ts'
+import { dataUnit } from '../../core/events/data-unit.ts'
 import type { Alert, AlertHistory, AlertThresholds } from '../api/alert.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import type { ShownSpecification } from '../sources/shown-specification.ts'

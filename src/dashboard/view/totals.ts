@@ -1,6 +1,6 @@
 import { max, min, sum } from 'd3-array'
-import { sumExchanges } from '../../core/exchange-counts.ts'
-import { areMany } from '../../core/spread.ts'
+import { sumExchanges } from '../../core/events/exchange-counts.ts'
+import { areMany } from '../../core/mesh/spread.ts'
 import { costOf, noCost, sumCosts } from '../../run/records/cost-totals.ts'
 import { MOST_METRICS } from '../../run/records/report-schema.ts'
 import { millisecondsLeft } from '../../run/records/run-length.ts'

@@ -1,5 +1,5 @@
-import { simdFor } from '../../core/arena.ts'
-import { addScaled } from '../../core/vector.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 
 /**
  * Adds another peer's values to this peer's, in place: `own += weight (theirs - reference)` for the mean. A robust rule

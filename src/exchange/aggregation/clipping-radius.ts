@@ -1,4 +1,4 @@
-import { remember } from '../../core/remember.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { sampleOf } from './value-sample.ts'
 

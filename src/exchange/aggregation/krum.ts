@@ -1,4 +1,4 @@
-import { addScaled } from '../../core/vector.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import { distancesBetween } from './distances.ts'
 import { type GroupRule, liarsAmong } from './group-rule.ts'
 

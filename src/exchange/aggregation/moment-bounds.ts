@@ -1,5 +1,5 @@
-import type { Moments } from '../../core/parameters.ts'
-import { remember } from '../../core/remember.ts'
+import { remember } from '../../core/math/remember.ts'
+import type { Moments } from '../../core/vectors/parameters.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { MomentSize } from '../compression/moment-codes.ts'
 

@@ -1,4 +1,4 @@
-import { rootMeanSquare } from '../../core/vector.ts'
+import { rootMeanSquare } from '../../core/vectors/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { addDifference } from './aggregation-rule.ts'
 import { ClippingRadius } from './clipping-radius.ts'

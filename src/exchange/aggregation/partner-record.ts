@@ -1,5 +1,5 @@
-import { lowerMedian, median } from '../../core/median.ts'
-import { remember } from '../../core/remember.ts'
+import { lowerMedian, median } from '../../core/math/median.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** The number of exchanges that are remembered, with all partners together. */

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { allFinite, rootMeanSquare } from '../../core/vector.ts'
+import { allFinite, rootMeanSquare } from '../../core/vectors/vector.ts'
 import { distanceBetween } from './distances.ts'
 
 /**

@@ -1,5 +1,5 @@
-import { remember } from '../../core/remember.ts'
-import { type ExchangeEvent, type ExchangeOutcome, type Telemetry, warn } from '../../core/telemetry.ts'
+import { type ExchangeEvent, type ExchangeOutcome, type Telemetry, warn } from '../../core/events/telemetry.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** Outcomes that are due to a partner's values, not to the network. */

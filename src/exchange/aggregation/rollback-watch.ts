@@ -1,5 +1,5 @@
-import { lowerMedian, median } from '../../core/median.ts'
-import { remember } from '../../core/remember.ts'
+import { lowerMedian, median } from '../../core/math/median.ts'
+import { remember } from '../../core/math/remember.ts'
 import { distanceBetween } from './distances.ts'
 import { sampleOf } from './value-sample.ts'
 

@@ -1,5 +1,5 @@
-import { median } from '../../core/median.ts'
-import { blend, rootMeanSquare } from '../../core/vector.ts'
+import { median } from '../../core/math/median.ts'
+import { blend, rootMeanSquare } from '../../core/vectors/vector.ts'
 
 /**
  * Values are scaled down to this multiple of the usual size. Beyond `IMPLAUSIBLE` times that size, they are no

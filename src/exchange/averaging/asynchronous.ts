@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { Shard } from '../../core/layout.ts'
+import type { Shard } from '../../core/model/layout.ts'
 import { keyDocumentation, seconds } from '../../core/settings/setting.ts'
 import type { ChannelHandler } from '../../network/transport.ts'
 import {

@@ -1,5 +1,5 @@
-import type { Shard } from '../../core/layout.ts'
-import { addScaled } from '../../core/vector.ts'
+import type { Shard } from '../../core/model/layout.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import type { View } from '../pairing/view.ts'

@@ -1,7 +1,7 @@
 import * as z from 'zod'
-import type { Clock } from '../../core/clock.ts'
-import type { ProcessorTime } from '../../core/processor-time.ts'
+import type { ProcessorTime } from '../../core/machine/processor-time.ts'
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Contribution } from '../averager.ts'
 import type { Traffic } from '../metered-channel.ts'
 

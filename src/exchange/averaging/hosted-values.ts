@@ -1,6 +1,6 @@
-import type { Shard } from '../../core/layout.ts'
-import type { ParameterHost } from '../../core/parameters.ts'
-import { copyVector } from '../../core/vector.ts'
+import type { Shard } from '../../core/model/layout.ts'
+import type { ParameterHost } from '../../core/vectors/parameters.ts'
+import { copyVector } from '../../core/vectors/vector.ts'
 
 /** A run of neighbouring shards: where it lies in the host's vector, and where in ours. */
 interface Range {

@@ -1,4 +1,4 @@
-import type { Shard } from '../../core/layout.ts'
+import type { Shard } from '../../core/model/layout.ts'
 import type { PartnerTrust } from '../aggregation/partner-trust.ts'
 import type { StalenessPolicy } from '../aggregation/staleness.ts'
 import { type AveragerComponents, type Contribution, countOutcome, type ExchangeOutcome } from '../averager.ts'

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { rootMeanSquare } from '../../core/vector.ts'
+import { rootMeanSquare } from '../../core/vectors/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { plausibleDistance, requirePlausible } from '../aggregation/plausible.ts'
 import { wireFormat } from '../compression/wire-format.ts'

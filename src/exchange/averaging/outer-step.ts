@@ -1,4 +1,4 @@
-import type { Shard } from '../../core/layout.ts'
+import type { Shard } from '../../core/model/layout.ts'
 import type { Allocate, Mixing } from './synchronous.ts'
 
 /** What an outer optimizer carries from one averaging round to the next. */

@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { remember } from '../../core/remember.ts'
+import { remember } from '../../core/math/remember.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { ExchangeOutcome } from '../averager.ts'
 import { MOST_REST_MS } from '../pairing/protocol.ts'

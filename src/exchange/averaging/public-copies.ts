@@ -1,4 +1,4 @@
-import { addScaled } from '../../core/vector.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Allocate } from './synchronous.ts'
 

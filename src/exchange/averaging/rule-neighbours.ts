@@ -1,5 +1,5 @@
 import { messageOf } from '../../core/errors.ts'
-import { remember } from '../../core/remember.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { addDifference } from '../aggregation/aggregation-rule.ts'
 import { type CodecId, codecs, type NamedCodec } from '../compression/codecs.ts'

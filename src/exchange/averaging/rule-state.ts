@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 import { requireFinite } from '../aggregation/plausible.ts'
 import type { LastStep, SavedOuterState } from '../averager.ts'
 import { fingerprint } from '../rounds/fingerprint.ts'

@@ -1,5 +1,5 @@
-import { withDeadline } from '../../core/deadline.ts'
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, Barriers } from '../averager.ts'
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 const REMEMBERED = 16
 

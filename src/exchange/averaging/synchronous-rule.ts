@@ -1,4 +1,4 @@
-import type { SumName } from '../../core/parameters.ts'
+import type { SumName } from '../../core/vectors/parameters.ts'
 import { requireFinite } from '../aggregation/plausible.ts'
 import type { Averager, AveragerComponents, LastStep, SavedOuterState } from '../averager.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'

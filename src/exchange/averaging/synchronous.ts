@@ -1,9 +1,8 @@
-import { inSlices } from '../../core/in-slices.ts'
-import type { GradientReducer, SumName, SumOutcome } from '../../core/parameters.ts'
-import { Semaphore } from '../../core/semaphore.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import { keyDocumentation, seconds } from '../../core/settings/setting.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
-import { addScaled, copyVector, roughSumOfSquares } from '../../core/vector.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
+import type { GradientReducer, SumName, SumOutcome } from '../../core/vectors/parameters.ts'
+import { addScaled, copyVector, inSlices, roughSumOfSquares } from '../../core/vectors/vector.ts'
 import { requireFinite, requirePlausible } from '../aggregation/plausible.ts'
 import {
   type Averager,

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { blend } from '../../core/vector.ts'
+import { blend } from '../../core/vectors/vector.ts'
 import type { Contribution } from '../averager.ts'
 import type { GroupMean } from '../rounds/peer-group.ts'
 import { ringAllReduce } from '../rounds/ring-all-reduce.ts'

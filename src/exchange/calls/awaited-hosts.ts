@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** The milliseconds between two checks of whether every shard has a host. */

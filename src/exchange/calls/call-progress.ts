@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { progressClock } from '../../core/progress-clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { progressClock } from '../../core/time/progress-clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /**

@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /**

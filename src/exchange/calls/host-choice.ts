@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import type { Reputation } from '../../core/reputation.ts'
+import type { Reputation } from '../../core/mesh/reputation.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** The weight of the latest call in the moving average of a host's durations. */

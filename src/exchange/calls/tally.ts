@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import type { CallsEvent, Telemetry } from '../../core/telemetry.ts'
+import type { CallsEvent, Telemetry } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** The milliseconds that one event covers. There are too many calls for an event each. */

@@ -1,4 +1,4 @@
-import { addScaled, triad } from '../../core/vector.ts'
+import { addScaled, triad } from '../../core/vectors/vector.ts'
 import type { WireFormat } from './wire-format.ts'
 
 type Code<Result> = (format: WireFormat, values: Float32Array, into: Float32Array) => Result

@@ -1,8 +1,15 @@
-import { copyBytes, unsharedCopy } from '../../core/copy-bytes.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { allFinite } from '../../core/vector.ts'
-import { type Codec, type Decoder, MAX_CHUNK_BYTES } from './codec.ts'
-import { notFinite, requireLittleEndian, tooLong, tooShort } from './encoded-bytes.ts'
+import { copyBytes, unsharedCopy } from '../../core/bytes/copy-bytes.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { allFinite } from '../../core/vectors/vector.ts'
+import {
+  type Codec,
+  type Decoder,
+  MAX_CHUNK_BYTES,
+  notFinite,
+  requireLittleEndian,
+  tooLong,
+  tooShort,
+} from './codec.ts'
 
 const CHUNK_VALUES = MAX_CHUNK_BYTES / 4
 

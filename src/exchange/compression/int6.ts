@@ -1,7 +1,6 @@
-import { simdFor } from '../../core/arena.ts'
-import { copyBytes, unsharedCopy } from '../../core/copy-bytes.ts'
-import { type Decoder, type Encoding, MAX_CHUNK_BYTES } from './codec.ts'
-import { notFinite, tooLong, tooShort } from './encoded-bytes.ts'
+import { copyBytes, unsharedCopy } from '../../core/bytes/copy-bytes.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import { type Decoder, type Encoding, MAX_CHUNK_BYTES, notFinite, tooLong, tooShort } from './codec.ts'
 
 const BLOCK = 64
 const BLOCK_BYTES = 50

@@ -1,6 +1,6 @@
-import { simdFor } from '../../core/arena.ts'
-import type { Moments, ParameterHost } from '../../core/parameters.ts'
-import { blend, dotProduct, sumOfSquares } from '../../core/vector.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import type { Moments, ParameterHost } from '../../core/vectors/parameters.ts'
+import { blend, dotProduct, sumOfSquares } from '../../core/vectors/vector.ts'
 
 // Codes Adam's moments, which sites share, in a byte each: the logarithm of the second moment, then the first as a
 // multiple of the second's root. So whatever bytes arrive, the second moment is positive and finite, and Adam's step is

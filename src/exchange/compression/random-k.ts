@@ -1,6 +1,20 @@
+import { random } from '../../core/math/random.ts'
 import type { DeltaCodec } from './codec.ts'
-import { randomPlaces } from './random-places.ts'
 import { type SparseInit, sparse } from './sparse.ts'
+
+/**
+ * Returns `k` different indices below `n`, uniformly random and ascending, which are the same for all who know the seed
+ * (Bentley and Floyd 1987, O(k) draws).
+ */
+export function randomPlaces(k: number, n: number, seed: string | number): Uint32Array {
+  const stream = random(seed)
+  const chosen = new Set<number>()
+  for (let last = n - k; last < n; last++) {
+    const place = stream.integer(last + 1)
+    chosen.add(chosen.has(place) ? last : place)
+  }
+  return Uint32Array.from(chosen).sort()
+}
 
 export interface RandomKInit extends SparseInit {
   /** The seed of the indices. Both sides must know it, and it must change from message to message. */

@@ -1,8 +1,7 @@
-import { type Simd, simdFor } from '../../core/arena.ts'
-import { copyBytes, unsharedCopy } from '../../core/copy-bytes.ts'
+import { copyBytes, unsharedCopy } from '../../core/bytes/copy-bytes.ts'
 import type { Loops } from '../../core/simd/loops.ts'
-import { BOUND_BLOCK, type Codec, type Decoder, MAX_CHUNK_BYTES } from './codec.ts'
-import { notFinite, tooLong, tooShort } from './encoded-bytes.ts'
+import { type Simd, simdFor } from '../../core/vectors/arena.ts'
+import { BOUND_BLOCK, type Codec, type Decoder, MAX_CHUNK_BYTES, notFinite, tooLong, tooShort } from './codec.ts'
 
 const SCALE_BYTES = 4
 

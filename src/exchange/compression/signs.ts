@@ -1,5 +1,4 @@
-import type { Decoder, Encoding } from './codec.ts'
-import { notFinite, tooLong, tooShort } from './encoded-bytes.ts'
+import { type Decoder, type Encoding, notFinite, tooLong, tooShort } from './codec.ts'
 
 /** The number of values that share a magnitude, which adds an eighth of a bit to each. */
 const BLOCK = 256

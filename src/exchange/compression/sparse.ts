@@ -1,6 +1,15 @@
-import { allFinite } from '../../core/vector.ts'
-import { BOUND_BLOCK, boundsLength, type Codec, type Decoder, type DeltaCodec, MAX_CHUNK_BYTES } from './codec.ts'
-import { notFinite, tooLong, tooShort } from './encoded-bytes.ts'
+import { allFinite } from '../../core/vectors/vector.ts'
+import {
+  BOUND_BLOCK,
+  boundsLength,
+  type Codec,
+  type Decoder,
+  type DeltaCodec,
+  MAX_CHUNK_BYTES,
+  notFinite,
+  tooLong,
+  tooShort,
+} from './codec.ts'
 
 export interface SparseInit {
   /** The share of the values that is sent, rounded up to whole values. It must be in (0, 1]. */

@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
+import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import { freeBytes } from '../../core/free-bytes.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { type Channel, receiveChunks } from '../../network/transport.ts'
 import type { Encoding } from './codec.ts'
 

@@ -1,4 +1,4 @@
-import { topK as largest } from '../../core/top-k.ts'
+import { topK as largest } from '../../core/vectors/top-k.ts'
 import type { DeltaCodec } from './codec.ts'
 import { decodePlaces, encodePlaces, placesLength } from './elias-fano.ts'
 import { type SparseInit, sparse } from './sparse.ts'

@@ -1,4 +1,4 @@
-import { freeBytes } from '../../core/free-bytes.ts'
+import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import type { Encoding } from './codec.ts'
 import { type CodecId, codecs, type NamedCodec } from './codecs.ts'
 

@@ -1,6 +1,5 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable, withDeadline } from '../../core/time/deadline.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { ExchangeRefused } from '../failure.ts'
 

@@ -1,6 +1,6 @@
-import { Condition } from '../../core/condition.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { Shard } from '../../core/layout.ts'
+import type { Shard } from '../../core/model/layout.ts'
+import { Condition } from '../../core/time/condition.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import type { ExchangeContext, ExchangeProtocol, ExchangeResult, OpenExchange } from '../averaging/asynchronous.ts'

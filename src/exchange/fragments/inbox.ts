@@ -1,5 +1,5 @@
-import { remember } from '../../core/remember.ts'
-import type { ExchangeFailure } from '../../core/telemetry.ts'
+import type { ExchangeFailure } from '../../core/events/telemetry.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { TopicValidator } from '../../network/transport.ts'
 import { Assembly } from './assembly.ts'
 import type { Link } from './link.ts'

@@ -1,7 +1,7 @@
 import * as z from 'zod'
-import type { Clock } from '../../core/clock.ts'
 import { asError, MurmurError } from '../../core/errors.ts'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareTopic } from '../../core/protocols.ts'
+import { declareTopic } from '../../core/mesh/protocols.ts'
 import { parseJson } from '../../network/messages.ts'
 import { MAX_PUBLISH_BYTES, type PeerId } from '../../network/transport.ts'
 import { codecs } from '../compression/codecs.ts'

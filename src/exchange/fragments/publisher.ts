@@ -1,5 +1,5 @@
-import { Condition } from '../../core/condition.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { Condition } from '../../core/time/condition.ts'
 import { MAX_PUBLISH_WINDOW_BYTES, type PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { codecs } from '../compression/codecs.ts'

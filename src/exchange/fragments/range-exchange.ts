@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { Condition } from '../../core/condition.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { Condition } from '../../core/time/condition.ts'
 import type { ExchangeOutcome } from '../averager.ts'
 import type { ExchangeContext, ExchangeResult } from '../averaging/asynchronous.ts'
 import type { Damping } from './damping.ts'

@@ -1,5 +1,5 @@
-import type { Shard } from '../../core/layout.ts'
-import type { ParameterHost } from '../../core/parameters.ts'
+import type { Shard } from '../../core/model/layout.ts'
+import type { ParameterHost } from '../../core/vectors/parameters.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { PrecisionChoice } from '../pairing/precision-choice.ts'
 import { type MomentRange, momentRange } from '../pairing/site-moments.ts'

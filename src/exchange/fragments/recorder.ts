@@ -1,7 +1,7 @@
-import { ALL_PEERS, type ExchangeFailure } from '../../core/telemetry.ts'
+import { ALL_PEERS, type ExchangeFailure } from '../../core/events/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
-import { exchangeEvent } from '../exchange-event.ts'
+import { exchangeEvent } from '../failure.ts'
 import type { Link, Verdict } from './link.ts'
 import type { Mixed, Received } from './mixer.ts'
 

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
 import { messages } from '../../network/messages.ts'
 
 /** The most sequences of one borrower. */

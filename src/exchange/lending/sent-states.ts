@@ -1,4 +1,4 @@
-import type { BlockStep } from '../../core/lent-blocks.ts'
+import type { BlockStep } from '../../core/model/lent-blocks.ts'
 
 /**
  * Stores the hidden states that were sent to a lender of blocks, so that they can be replayed to another if it fails.

@@ -1,4 +1,4 @@
-import { addScaled } from '../../core/vector.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import type { AggregationRule } from '../aggregation/aggregation-rule.ts'
 import type { AveragerComponents } from '../averager.ts'
 import type { View } from './view.ts'

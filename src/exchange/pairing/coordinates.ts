@@ -1,6 +1,6 @@
-import type { Shard } from '../../core/layout.ts'
-import type { ParameterHost } from '../../core/parameters.ts'
-import { random } from '../../core/random.ts'
+import { random } from '../../core/math/random.ts'
+import type { Shard } from '../../core/model/layout.ts'
+import type { ParameterHost } from '../../core/vectors/parameters.ts'
 import type { View } from './view.ts'
 
 /** How many of a shard's values a draw takes. */

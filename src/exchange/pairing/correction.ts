@@ -1,4 +1,4 @@
-import { simdFor } from '../../core/arena.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
 import { BOUND_BLOCK, boundsLength } from '../compression/codec.ts'
 
 /**

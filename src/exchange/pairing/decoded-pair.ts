@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { addScaled } from '../../core/vector.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { boundsLength, type Codec } from '../compression/codec.ts'

@@ -1,4 +1,4 @@
-import type { Stamp } from '../../core/parameters.ts'
+import type { Stamp } from '../../core/vectors/parameters.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { OwnValues } from '../aggregation/clipping-radius.ts'
 import type { MeteredChannel } from '../metered-channel.ts'

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
 import { messages } from '../../network/messages.ts'
 import { exchangeId, offer, ready, refused, waiting } from '../exactly-once/offer.ts'
 import { PRECISIONS } from './view.ts'

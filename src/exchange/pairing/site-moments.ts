@@ -1,5 +1,5 @@
-import type { MomentShares, Moments, ParameterHost } from '../../core/parameters.ts'
-import { blend } from '../../core/vector.ts'
+import type { MomentShares, Moments, ParameterHost } from '../../core/vectors/parameters.ts'
+import { blend } from '../../core/vectors/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { factorsWithin, MomentBounds } from '../aggregation/moment-bounds.ts'
 import type { SharedMoments } from '../averager.ts'

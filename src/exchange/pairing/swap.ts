@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
 import { asError } from '../../core/errors.ts'
-import type { Applied } from '../../core/parameters.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import type { Applied } from '../../core/vectors/parameters.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { PartnerTrust } from '../aggregation/partner-trust.ts'
 import type { AveragerComponents } from '../averager.ts'

@@ -1,5 +1,5 @@
-import type { Shard } from '../../core/layout.ts'
-import type { Applied, ParameterHost, Stamp, Trial } from '../../core/parameters.ts'
+import type { Shard } from '../../core/model/layout.ts'
+import type { Applied, ParameterHost, Stamp, Trial } from '../../core/vectors/parameters.ts'
 
 export const PRECISIONS = ['float16', 'float32'] as const
 export type Precision = (typeof PRECISIONS)[number]

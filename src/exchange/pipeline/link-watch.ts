@@ -1,7 +1,7 @@
 import { sum } from 'd3-array'
-import type { Clock } from '../../core/clock.ts'
-import type { StageHost } from '../../core/stage-host.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
+import type { Telemetry } from '../../core/events/telemetry.ts'
+import type { StageHost } from '../../core/model/shard-host.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /**
  * The run's `staleness` setting. With 0 a step *flushes*: it waits until all its micro-batches are back. With 1 the

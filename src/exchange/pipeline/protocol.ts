@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../core/protocols.ts'
-import { MOST_SPANS } from '../../core/stage-host.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
+import { MOST_SPANS } from '../../core/model/shard-host.ts'
 import { messages } from '../../network/messages.ts'
 import { loss, refused } from '../calls/protocol.ts'
 import { float16 } from '../compression/float16.ts'

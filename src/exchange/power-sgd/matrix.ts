@@ -1,5 +1,5 @@
-import { simdFor } from '../../core/arena.ts'
-import { addScaled, blend, dotProduct, sumOfSquares } from '../../core/vector.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import { addScaled, blend, dotProduct, sumOfSquares } from '../../core/vectors/vector.ts'
 
 // Row-major matrices. Every site derives the same bits from the same sums, so each loop here rounds exactly as its SIMD form does.
 

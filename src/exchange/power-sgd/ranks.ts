@@ -1,4 +1,4 @@
-import type { TensorSpec } from '../../core/layout.ts'
+import type { TensorSpec } from '../../core/model/layout.ts'
 import { packedLength } from '../sums/packed-integers.ts'
 import { largestInteger } from '../sums/scaled-mean.ts'
 

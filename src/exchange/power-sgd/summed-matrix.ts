@@ -1,5 +1,5 @@
-import { random } from '../../core/random.ts'
-import { blend } from '../../core/vector.ts'
+import { random } from '../../core/math/random.ts'
+import { blend } from '../../core/vectors/vector.ts'
 import { Scale, type Summand } from '../sums/scaled-mean.ts'
 import { addProduct, addSquares, multiplyTransposed, orthonormalizeRows, scaleRowsAndColumns } from './matrix.ts'
 import type { MatrixShape } from './ranks.ts'

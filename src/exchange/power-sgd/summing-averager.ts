@@ -1,9 +1,9 @@
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
-import { lowerMedian } from '../../core/median.ts'
-import type { GradientReducer, SumName, SumOutcome } from '../../core/parameters.ts'
-import { Semaphore } from '../../core/semaphore.ts'
-import { allFinite, blend } from '../../core/vector.ts'
+import { lowerMedian } from '../../core/math/median.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
+import type { GradientReducer, SumName, SumOutcome } from '../../core/vectors/parameters.ts'
+import { allFinite, blend } from '../../core/vectors/vector.ts'
 import { plausibleDistance } from '../aggregation/plausible.ts'
 import {
   type Averager,

@@ -1,7 +1,7 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
-import { Condition } from '../../core/condition.ts'
 import { discard } from '../../core/debug-log.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { Condition } from '../../core/time/condition.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Mailbox } from './mailbox.ts'
 

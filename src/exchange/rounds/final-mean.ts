@@ -1,5 +1,5 @@
-import { declareProtocol } from '../../core/protocols.ts'
-import { blend } from '../../core/vector.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
+import { blend } from '../../core/vectors/vector.ts'
 import { plausibleDistance } from '../aggregation/plausible.ts'
 import { type AveragerComponents, type ExchangeOutcome, zeroCounters } from '../averager.ts'
 import { fingerprint } from './fingerprint.ts'

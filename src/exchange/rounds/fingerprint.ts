@@ -1,4 +1,4 @@
-import { simdFor } from '../../core/arena.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
 
 /** The number of hashes that take the values in turns, because each step of one hash waits for its previous step. */
 const LANES = 16

@@ -1,4 +1,4 @@
-import { blend } from '../../core/vector.ts'
+import { blend } from '../../core/vectors/vector.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from './peer-group.ts'
 

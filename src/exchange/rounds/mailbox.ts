@@ -1,8 +1,7 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable, withDeadline } from '../../core/time/deadline.ts'
 import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import {

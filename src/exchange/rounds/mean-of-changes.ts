@@ -1,5 +1,4 @@
-import { inSlices } from '../../core/in-slices.ts'
-import { addScaled, copyVector, triad } from '../../core/vector.ts'
+import { addScaled, copyVector, inSlices, triad } from '../../core/vectors/vector.ts'
 import type { GroupRule } from '../aggregation/group-rule.ts'
 import type { CodecId, NamedCodec } from '../compression/codecs.ts'
 import type { WireFormat } from '../compression/wire-format.ts'

@@ -1,6 +1,6 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import type { Transfer } from '../averager.ts'
 import { sendValues } from '../compression/streaming.ts'

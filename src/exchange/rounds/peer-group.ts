@@ -1,4 +1,4 @@
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AggregationRule } from '../aggregation/aggregation-rule.ts'
 import type { WireFormat } from '../compression/wire-format.ts'

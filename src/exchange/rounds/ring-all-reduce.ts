@@ -1,5 +1,5 @@
-import { SMALL_SWARM } from '../../core/neighbours.ts'
-import { blend } from '../../core/vector.ts'
+import { SMALL_SWARM } from '../../core/mesh/neighbours.ts'
+import { blend } from '../../core/vectors/vector.ts'
 import { BOUND_BLOCK } from '../compression/codec.ts'
 import type { CodecId, NamedCodec } from '../compression/codecs.ts'
 import { errorFeedback } from '../compression/error-feedback.ts'

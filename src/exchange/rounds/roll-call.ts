@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
 import { discard } from '../../core/debug-log.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { Probes, type ProbesComponents } from '../../network/probes.ts'
 import type { PeerId } from '../../network/transport.ts'
 

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel } from '../../network/transport.ts'
 

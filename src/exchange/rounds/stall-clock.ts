@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { SLOWEST_LINK } from '../../core/slowest-link.ts'
+import { SLOWEST_LINK } from '../../core/mesh/slowest-link.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 const LONGEST_PERIOD_MS = 8000
 

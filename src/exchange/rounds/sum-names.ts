@@ -1,4 +1,4 @@
-import type { SumName } from '../../core/parameters.ts'
+import type { SumName } from '../../core/vectors/parameters.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from './peer-group.ts'
 

@@ -1,6 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import type { LongVector } from '../../core/long-vector.ts'
-import { copyLong } from '../../core/long-vector.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { copyLong, type LongVector } from '../../core/vectors/long-vector.ts'
 
 /** The longest wait for a mean that another site has already, and the time between two checks, in milliseconds. */
 const MS = { most: 15_000, look: 100 }

@@ -1,4 +1,4 @@
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 
 // A sum hides a site only if enough others are in it, and if they weigh enough.
 

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
 import { messages } from '../../network/messages.ts'
 import { loss, refused } from '../calls/protocol.ts'
 import { float16 } from '../compression/float16.ts'

@@ -1,4 +1,4 @@
-import { dotProduct, sumOfSquares } from '../../core/vector.ts'
+import { dotProduct, sumOfSquares } from '../../core/vectors/vector.ts'
 import type { Range, Span } from './ranges.ts'
 import { widened } from './unsent.ts'
 

@@ -1,5 +1,5 @@
-import { simdFor } from '../../core/arena.ts'
-import { addScaled, blend, dotProduct, sumOfSquares } from '../../core/vector.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import { addScaled, blend, dotProduct, sumOfSquares } from '../../core/vectors/vector.ts'
 import { type Block, edgesOf, type Range } from './ranges.ts'
 
 // Along a matrix's leading singular vectors the loss is steep: a site gets to its own optimum within a few steps, and an outer learning

@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { LogCounts } from '../../core/log-counts.ts'
-import { remember } from '../../core/remember.ts'
+import type { LogCounts } from '../../core/events/log-counts.ts'
+import { remember } from '../../core/math/remember.ts'
 import { sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'

@@ -1,4 +1,4 @@
-import { lowerMedian } from '../../core/median.ts'
+import { lowerMedian } from '../../core/math/median.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 
 /** The most that a site's weight counts, as a multiple of the median weight. */

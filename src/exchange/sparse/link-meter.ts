@@ -1,4 +1,4 @@
-import { lowerMedian } from '../../core/median.ts'
+import { lowerMedian } from '../../core/math/median.ts'
 
 /** The share of the time between two updates in which one should arrive. The rest is for heartbeats and reports. */
 const USED = 0.9

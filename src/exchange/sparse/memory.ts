@@ -1,6 +1,6 @@
-import { createArena } from '../../core/arena.ts'
-import { MOST_IN_MEMORY } from '../../core/long-vector.ts'
-import { type ParameterHost, sharedFloats } from '../../core/parameters.ts'
+import { createArena } from '../../core/vectors/arena.ts'
+import { MOST_IN_MEMORY } from '../../core/vectors/long-vector.ts'
+import { type ParameterHost, sharedFloats } from '../../core/vectors/parameters.ts'
 
 /**
  * The most parameters for which an arena (WebAssembly memory, which the SIMD loops can reach) is used. Six bytes for

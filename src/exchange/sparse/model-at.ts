@@ -1,5 +1,5 @@
-import type { LogCounts } from '../../core/log-counts.ts'
-import { type LongVector, readRange, writeRange } from '../../core/long-vector.ts'
+import type { LogCounts } from '../../core/events/log-counts.ts'
+import { type LongVector, readRange, writeRange } from '../../core/vectors/long-vector.ts'
 import { addExactly, onGrid } from './entries.ts'
 import { inTurns } from './ranges.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'

@@ -1,6 +1,6 @@
-import { simdFor } from '../../core/arena.ts'
-import type { Clock } from '../../core/clock.ts'
-import { copyVector } from '../../core/vector.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import { copyVector } from '../../core/vectors/vector.ts'
 import { multiplyBothSides } from './directions.ts'
 import { type Block, edgesOf, inTurns, type Range, rowsOf } from './ranges.ts'
 

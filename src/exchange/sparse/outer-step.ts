@@ -1,4 +1,4 @@
-import { blend } from '../../core/vector.ts'
+import { blend } from '../../core/vectors/vector.ts'
 import { ChangeSample, meanCosine, SKETCH_BYTES } from './change-sample.ts'
 import type { Directions } from './directions.ts'
 import type { Influence, OuterRate } from './influence.ts'

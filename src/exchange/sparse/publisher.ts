@@ -1,5 +1,5 @@
 import { isErrorCode } from '../../core/errors.ts'
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { directionsLength } from './directions.ts'
 import type { Feeds } from './feeds.ts'

@@ -1,4 +1,4 @@
-import { isLoraTensor, type TensorSlot } from '../../core/layout.ts'
+import { isLoraTensor, type TensorSlot } from '../../core/model/layout.ts'
 
 /** The most values in a chunk. The entries of one chunk share two magnitudes. */
 export const CHUNK = 16_384

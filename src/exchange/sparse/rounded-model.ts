@@ -1,9 +1,9 @@
 // A site that returns late in a run has no time for the exact model. It fetches one that is rounded to 8 bits, in a
 // quarter of the time, and takes the exact one only when the run has ended.
 import { discard } from '../../core/debug-log.ts'
-import { type LogCounts, logCounts } from '../../core/log-counts.ts'
-import { type LongVector, readRange, release, writeRange } from '../../core/long-vector.ts'
-import { scratchOf } from '../../core/parameters.ts'
+import { type LogCounts, logCounts } from '../../core/events/log-counts.ts'
+import { type LongVector, readRange, release, writeRange } from '../../core/vectors/long-vector.ts'
+import { scratchOf } from '../../core/vectors/parameters.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { type Channel, type PeerId, receiveBytes } from '../../network/transport.ts'
 import { int8 } from '../compression/int8.ts'

@@ -1,7 +1,10 @@
-import { type Simd, simdFor } from '../../core/arena.ts'
-import { Condition } from '../../core/condition.ts'
-import { freeBytes } from '../../core/free-bytes.ts'
-import { LOGS, type LogCounts, retireLogs } from '../../core/log-counts.ts'
+import { freeBytes, rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
+import { LOGS, type LogCounts, retireLogs } from '../../core/events/log-counts.ts'
+import { remember } from '../../core/math/remember.ts'
+import { Condition } from '../../core/time/condition.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
+import { type Simd, simdFor } from '../../core/vectors/arena.ts'
 import {
   hashesOf,
   hashLong,
@@ -10,12 +13,8 @@ import {
   type RangeHash,
   readRange,
   writeRange,
-} from '../../core/long-vector.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { remember } from '../../core/remember.ts'
-import { Semaphore } from '../../core/semaphore.ts'
-import { sha256Of } from '../../core/sha256.ts'
-import { copyVector, sumOfSquares } from '../../core/vector.ts'
+} from '../../core/vectors/long-vector.ts'
+import { copyVector, sumOfSquares } from '../../core/vectors/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { addExactly } from './entries.ts'

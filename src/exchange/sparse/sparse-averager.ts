@@ -1,8 +1,8 @@
 import { discard } from '../../core/debug-log.ts'
-import { type Delivery, LONGEST_FLUSH_MS } from '../../core/delivery.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { LOGS, type LogCounts, updatesIn } from '../../core/log-counts.ts'
-import type { LongSource, LongVector, RangeHash } from '../../core/long-vector.ts'
+import { type Delivery, LONGEST_FLUSH_MS } from '../../core/events/delivery.ts'
+import { LOGS, type LogCounts, updatesIn } from '../../core/events/log-counts.ts'
+import type { LongSource, LongVector, RangeHash } from '../../core/vectors/long-vector.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type {

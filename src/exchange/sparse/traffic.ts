@@ -1,7 +1,7 @@
-import { ALL_SHARDS, type ExchangeEvent, type ExchangeOutcome } from '../../core/telemetry.ts'
+import { ALL_SHARDS, type ExchangeEvent, type ExchangeOutcome } from '../../core/events/telemetry.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { type AveragingCounters, countOutcome, countStaleness, zeroCounters } from '../averager.ts'
-import { exchangeEvent } from '../exchange-event.ts'
+import { exchangeEvent } from '../failure.ts'
 import type { SparseComponents } from './shared-sum.ts'
 import type { SignedUpdate } from './update-store.ts'
 

@@ -1,6 +1,6 @@
-import { type Simd, simdFor } from '../../core/arena.ts'
-import { copyBytes } from '../../core/copy-bytes.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
+import { copyBytes } from '../../core/bytes/copy-bytes.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { type Simd, simdFor } from '../../core/vectors/arena.ts'
 
 // Loops over the *unsent change* of `sparse` averaging: what a site has learned but not published yet. It is stored in
 // bfloat16, the upper half of a float32, to save memory.

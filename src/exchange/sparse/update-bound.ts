@@ -1,5 +1,5 @@
-import { median } from '../../core/median.ts'
-import { remember } from '../../core/remember.ts'
+import { median } from '../../core/math/median.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { normOf, type Update } from './update.ts'
 

@@ -1,4 +1,4 @@
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** The updates that one site publishes between two starts. A new session makes a new log, so no number is ever used twice. */

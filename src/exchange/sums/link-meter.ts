@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { lowerMedian } from '../../core/median.ts'
+import { lowerMedian } from '../../core/math/median.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import type { LinkRates } from './slices.ts'
 import { rawWords } from './words.ts'

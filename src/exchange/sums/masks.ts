@@ -1,7 +1,7 @@
 import { createCipheriv, createPublicKey, diffieHellman, generateKeyPairSync, hkdfSync } from 'node:crypto'
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { remember } from '../../core/remember.ts'
+import { remember } from '../../core/math/remember.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { addWords } from './words.ts'
 
 export const PUBLIC_KEY_BYTES = 32

@@ -1,4 +1,4 @@
-import { simdFor } from '../../core/arena.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
 
 // Several signed integers share a 32-bit word. While none of their sums overflows, adding the words adds them all, so masks and
 // owners need not know their width. Word i of m holds the values i, m + i, 2m + i and so on, from the lowest bits up.

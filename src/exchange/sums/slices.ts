@@ -1,4 +1,4 @@
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 
 /** A link counts as weak below this share of the median. Measurements of equal links differ by less. */
 const WEAK = 0.5

@@ -1,6 +1,5 @@
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { type Decoder, MAX_CHUNK_BYTES } from '../compression/codec.ts'
-import { tooLong, tooShort } from '../compression/encoded-bytes.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { type Decoder, MAX_CHUNK_BYTES, tooLong, tooShort } from '../compression/codec.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
 
 // Averaging rounds carry vectors of floats. Sums put 32-bit integers into the same memory, which must never be read as

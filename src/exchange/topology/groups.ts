@@ -1,4 +1,4 @@
-import { random } from '../../core/random.ts'
+import { random } from '../../core/math/random.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
 import type { Grouping } from './mixing.ts'

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { type Random, random } from '../../core/random.ts'
+import { type Random, random } from '../../core/math/random.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { adjacency, type Edge, firstUnreachable, fixedGraph } from './fixed-graph.ts'

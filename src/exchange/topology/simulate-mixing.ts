@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { type Random, random } from '../../core/random.ts'
+import { type Random, random } from '../../core/math/random.ts'
 import type { Grouping, Sharing } from './mixing.ts'
 import type { Topology } from './topology.ts'
 

@@ -1,4 +1,4 @@
-import { random } from '../../core/random.ts'
+import { random } from '../../core/math/random.ts'
 import type { Sharing } from './mixing.ts'
 
 /** The most Lanczos steps. A ring, the slowest case, needs half as many as it has peers. */

@@ -1,19 +1,15 @@
 import * as z from 'zod'
 import { oneOf } from '../../core/settings/configurable.ts'
-import { complete } from './complete.ts'
 import { edgeList } from './edge-list.ts'
 import { onePeerExponential, staticExponential } from './exponential.ts'
+import { complete, hypercube, ring, star, torus } from './fixed-graphs.ts'
 import { grid } from './grid.ts'
 import { groups } from './groups.ts'
-import { hypercube } from './hypercube.ts'
 import { randomNeighbours } from './random-neighbours.ts'
 import { matching, randomPairs } from './random-pairs.ts'
 import { randomRegular } from './random-regular.ts'
 import { regions } from './regions.ts'
-import { ring } from './ring.ts'
-import { star } from './star.ts'
 import { Topology, type TopologyContext } from './topology.ts'
-import { torus } from './torus.ts'
 
 const fixedGraphs = { edges: edgeList, torus, 'random-regular': randomRegular }
 const undirectedGraphs = { ...fixedGraphs, 'random-neighbours': randomNeighbours }

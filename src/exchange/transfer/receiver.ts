@@ -1,4 +1,4 @@
-import type { Shard } from '../../core/layout.ts'
+import type { Shard } from '../../core/model/layout.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { boundsLength, type Codec, type Encoding } from '../compression/codec.ts'
@@ -12,8 +12,7 @@ import {
   refuse,
 } from '../exactly-once/incoming-exchanges.ts'
 import type { Refusal } from '../exactly-once/offer.ts'
-import type { ExchangeReport } from '../exchange-event.ts'
-import { ExchangeRefused, failureOf } from '../failure.ts'
+import { ExchangeRefused, type ExchangeReport, failureOf } from '../failure.ts'
 import { receiveMessage, sendMessage, type Taken, type TransferOffer } from './protocol.ts'
 
 /** Values that arrived and are not taken yet. */

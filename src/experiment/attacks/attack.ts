@@ -1,6 +1,6 @@
 import type { TrainingGraph } from '../../compute/engine/engine.ts'
-import type { Moments } from '../../core/parameters.ts'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
+import type { Moments } from '../../core/vectors/parameters.ts'
 import type { SiteReport } from '../../peer/member/site-report.ts'
 
 /** What attackers know, which is everything: no defence may rest on a secret. */

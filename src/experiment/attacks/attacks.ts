@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import type { Batch } from '../../compute/engine/engine.ts'
-import { consensusDistance, rootMeanSquare, sumOfSquares } from '../../core/vector.ts'
+import { consensusDistance, rootMeanSquare, sumOfSquares } from '../../core/vectors/vector.ts'
 import type { CreateAttack } from './attack.ts'
 import { idle } from './disguise.ts'
 import { signFlip } from './sign-flip.ts'

@@ -1,6 +1,6 @@
 import type { TrainingGraph } from '../../compute/engine/engine.ts'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
-import { meanVector } from '../../core/vector.ts'
+import { meanVector } from '../../core/vectors/vector.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import { parseJson } from '../../network/messages.ts'
 import type { Transport } from '../../network/transport.ts'

@@ -1,4 +1,4 @@
-import { ALL_SHARDS, type TelemetryEvent, type Waited } from '../../core/telemetry.ts'
+import { ALL_SHARDS, type TelemetryEvent, type Waited } from '../../core/events/telemetry.ts'
 import type { Links } from '../../network/simulation/links.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from '../../run/records/exchange-totals.ts'
 import type { CellSummary } from '../cell-record.ts'

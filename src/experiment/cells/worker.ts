@@ -1,7 +1,7 @@
-import { systemClock } from '../../core/clock.ts'
-import { collectGarbage } from '../../core/collect-garbage.ts'
-import { runThread } from '../../core/thread.ts'
-import { type CallPort, ThreadCalls } from '../../core/thread-calls.ts'
+import { collectGarbage } from '../../core/machine/collect-garbage.ts'
+import { runThread } from '../../core/threads/thread.ts'
+import { type CallPort, ThreadCalls } from '../../core/threads/thread-calls.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import type { CellCalls } from './cell-thread.ts'
 import { runCell } from './run-cell.ts'
 

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
 
 /** The `faults` of an experiment. Both of its times are in seconds. */
 export const faultsSchema = z.strictObject({

@@ -1,6 +1,6 @@
 import type { Network } from '../../compute/decoder/network.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
-import type { BlockRange } from '../../core/lent-blocks.ts'
+import type { BlockRange } from '../../core/model/lent-blocks.ts'
 import { neededMemory, withoutLent } from '../../pretrained/blocks/needed-memory.ts'
 import type { PlanInit, PlannedPeer } from './plan-forms.ts'
 import type { WritingTimes } from './time-writing.ts'

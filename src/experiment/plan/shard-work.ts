@@ -1,6 +1,6 @@
 import { cutStages } from '../../compute/models/stages.ts'
 import { type TransformerInit, transformer } from '../../compute/models/transformer.ts'
-import type { Division } from '../../core/split-layout.ts'
+import type { Division } from '../../core/model/shard-layout.ts'
 import type { StageTimes } from './simulate-pipeline.ts'
 import type { PartTimes } from './time-parts.ts'
 

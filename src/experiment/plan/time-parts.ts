@@ -3,9 +3,9 @@ import { openRow } from '../../compute/engine/stage/row-graph.ts'
 import { cutStages } from '../../compute/models/stages.ts'
 import { type TransformerInit, transformer } from '../../compute/models/transformer.ts'
 import { microBatchesOf } from '../../compute/pipeline/open-stage.ts'
-import { createArena } from '../../core/arena.ts'
-import { layoutParameters } from '../../core/layout.ts'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
+import { layoutParameters } from '../../core/model/layout.ts'
+import { createArena } from '../../core/vectors/arena.ts'
 
 /** The milliseconds that a model's parts take for one micro-batch on this machine. */
 export interface PartTimes {

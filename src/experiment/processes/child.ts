@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../core/errors.ts'
-import { hideArguments } from '../../core/hidden-arguments.ts'
+import { hideArguments } from '../../core/machine/hidden-arguments.ts'
 import { parseJson } from '../../core/parse-json.ts'
 
 export const MURMUR = fileURLToPath(new URL('../../../bin/murmur.js', import.meta.url))

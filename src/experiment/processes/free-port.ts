@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { MurmurError } from '../../core/errors.ts'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
 
 /** This range lies below the ports of outgoing connections, one of which could take a peer's port while it is down. */
 const PORTS = { first: 20_000, count: 12_000 }

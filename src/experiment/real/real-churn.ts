@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { random } from '../../core/random.ts'
+import { random } from '../../core/math/random.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { churnSchedule } from '../../network/simulation/churn.ts'
 import type { CellInit } from '../cells/run-cell.ts'
 import type { Life, Lives } from '../processes/lives.ts'

@@ -1,7 +1,7 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { mean, min } from 'd3-array'
-import { failedTo, makeDirectory } from '../../core/storage.ts'
+import { failedTo, makeDirectory } from '../../core/files/storage.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { storedYaml } from '../../run/specification/stored-yaml.ts'

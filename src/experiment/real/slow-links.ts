@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import { systemTimer } from '../../core/clock.ts'
+import { systemTimer } from '../../core/time/clock.ts'
 import { Flows } from '../../network/simulation/flows.ts'
 import { type LinkComponents, LinkWire } from '../../network/simulation/link-wire.ts'
 import type { Links } from '../../network/simulation/links.ts'

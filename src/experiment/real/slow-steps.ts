@@ -7,7 +7,7 @@ import type { StepTimes } from './step-times.ts'
 // Steps are made in a thread, which loads this module too.
 if (!isMainThread) {
   const { HostReplica } = await import('../../compute/replica/host-replica.ts')
-  const { systemClock: clock } = await import('../../core/clock.ts')
+  const { systemClock: clock } = await import('../../core/time/clock.ts')
   const path = new URL(import.meta.url).searchParams.get('times')!
   const { base, factors } = JSON.parse(readFileSync(path, 'utf8')) as StepTimes
   const { update } = HostReplica.prototype

@@ -1,5 +1,5 @@
 import { isErrorCode } from '../../core/errors.ts'
-import type { Recorded } from '../../core/telemetry.ts'
+import type { Recorded } from '../../core/events/telemetry.ts'
 import { readEvents } from '../../run/records/read-events.ts'
 import type { CellSample } from '../cell-record.ts'
 import { CellTotals } from '../cells/cell-totals.ts'

@@ -1,4 +1,4 @@
-import { type ExchangeCounts, sumExchanges } from '../../core/exchange-counts.ts'
+import { type ExchangeCounts, sumExchanges } from '../../core/events/exchange-counts.ts'
 import {
   mergeStaleness,
   noStaleness,

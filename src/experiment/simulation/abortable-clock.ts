@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /** Returns a clock whose waits never settle once the signal has fired, so that a killed peer's work does not go on. */
 export function abortableClock(clock: Clock, dead: AbortSignal): Clock {

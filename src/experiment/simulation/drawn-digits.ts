@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { random } from '../../core/random.ts'
+import { random } from '../../core/math/random.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 /** Whether a simulated run trains on labelled images that need no download. */

@@ -4,9 +4,9 @@ import { compileGraph } from '../../compute/replica/compile-graph.ts'
 import { packingOf } from '../../compute/replica/example-graph.ts'
 import { buildReplica, type HostReplica } from '../../compute/replica/host-replica.ts'
 import type { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
-import { type Arena, createArena } from '../../core/arena.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
+import { type Arena, createArena } from '../../core/vectors/arena.ts'
 
 /**
  * Yields a site's batches of one averaging round: each epoch has every example once, in a new order. A graph has one

@@ -1,5 +1,5 @@
-import type { ParameterLayout } from '../../core/layout.ts'
-import { addScaled, consensusDistance, meanVector, sumOfSquares } from '../../core/vector.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import { addScaled, consensusDistance, meanVector, sumOfSquares } from '../../core/vectors/vector.ts'
 import type { CellSample, SiteScore } from '../cell-record.ts'
 import type { Scorer } from '../cells/scorer.ts'
 

@@ -1,5 +1,5 @@
 import type { TrainingGraph } from '../../compute/engine/engine.ts'
-import type { VirtualTime } from '../../core/virtual-time.ts'
+import type { VirtualTime } from '../../core/time/virtual-time.ts'
 import { outlived } from './abortable-clock.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { VirtualTime } from '../../core/virtual-time.ts'
+import type { VirtualTime } from '../../core/time/virtual-time.ts'
 import type { DisturbedLinks } from '../../network/simulation/disturbed-links.ts'
 import type { SimulatedNetwork } from '../../network/simulation/simulated-network.ts'
 import type { Fault, FaultKind } from '../faults/fault-schedule.ts'

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 import type { ComputeTimeInit } from '../../network/simulation/compute-time.ts'
 import type { LinksInit } from '../../network/simulation/links.ts'
 

@@ -1,5 +1,5 @@
 import { mean } from 'd3-array'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 import type { MeasuredLinks } from '../../network/simulation/links.ts'
 import type { ObservedExchange, PeerTrace } from './peer-trace.ts'
 

@@ -1,7 +1,7 @@
 import { sum } from 'd3-array'
 import { MurmurError } from '../../core/errors.ts'
-import { median } from '../../core/median.ts'
-import type { ExchangeEvent, Recorded, StepEvent } from '../../core/telemetry.ts'
+import type { ExchangeEvent, Recorded, StepEvent } from '../../core/events/telemetry.ts'
+import { median } from '../../core/math/median.ts'
 import { readEvents } from '../../run/records/read-events.ts'
 
 /** One peer's steps and exchanges, for a replay. */

@@ -1,6 +1,6 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { storageError } from '../../core/storage.ts'
+import { storageError } from '../../core/files/storage.ts'
 import type { RecordedComputeTime } from '../../network/simulation/compute-time.ts'
 import type { MeasuredLinks } from '../../network/simulation/links.ts'
 import { estimateLinks } from './link-estimate.ts'

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
+import { decodeBase64, encodeBase64 } from '../../core/bytes/base64.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { PeerId } from '../transport.ts'
 import type { Admitted } from './credential.ts'

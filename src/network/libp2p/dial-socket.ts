@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { systemClock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { openDirectly, openTunnel } from '../../core/outbound/open-socket.ts'
 import { proxyFor } from '../../core/outbound/proxy-rule.ts'
 import { startTls } from '../../core/outbound/start-tls.ts'
+import { systemClock } from '../../core/time/clock.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
 import { reachOf } from '../reach.ts'
 import { endpointOf, isSecureWebSocket } from './addresses.ts'
 

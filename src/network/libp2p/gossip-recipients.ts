@@ -1,7 +1,7 @@
 import type { GossipSub } from '@libp2p/gossipsub'
 import { CODE_P2P, registry } from '@multiformats/multiaddr'
-import { random } from '../../core/random.ts'
-import { remember } from '../../core/remember.ts'
+import { random } from '../../core/math/random.ts'
+import { remember } from '../../core/math/remember.ts'
 import { ownerOf } from '../topics.ts'
 import type { PeerId } from '../transport.ts'
 

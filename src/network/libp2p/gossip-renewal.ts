@@ -1,8 +1,8 @@
 import type { Connection, IdentifyResult, PeerId, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { systemClock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
+import { systemClock } from '../../core/time/clock.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
 import { bestConnection } from './best-connection.ts'
 import { IDENTIFY_MS, type MurmurNode } from './node.ts'
 

@@ -1,7 +1,7 @@
 import { RELAY_V2_HOP_CODEC } from '@libp2p/circuit-relay-v2'
 import type { Connection, IdentifyResult } from '@libp2p/interface'
-import { systemClock } from '../../core/clock.ts'
 import { discard } from '../../core/debug-log.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import { isRelayed } from './addresses.ts'
 import { bestConnection } from './best-connection.ts'
 import { hasGossipStreams, identifyAgain } from './gossip-renewal.ts'

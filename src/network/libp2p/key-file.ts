@@ -1,7 +1,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { replaceFile } from '../../core/replace-file.ts'
-import { isErrno } from '../../core/storage.ts'
+import { replaceFile } from '../../core/files/replace-file.ts'
+import { isErrno } from '../../core/files/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 
 // The file in which a peer stores its key. Only the user that runs the peer can read it.

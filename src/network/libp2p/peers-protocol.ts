@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
 import { askOn } from '../request.ts'
 import { type Channel, MAX_MESSAGE_BYTES, type PeerId } from '../transport.ts'

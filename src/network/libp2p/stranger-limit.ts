@@ -1,5 +1,5 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { AdmissionRule } from '../admission.ts'
 import { hostOf } from '../host.ts'
 import { Quota } from '../quota.ts'

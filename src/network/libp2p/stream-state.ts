@@ -1,5 +1,5 @@
-import { abortable } from '../../core/abortable.ts'
-import { drainMs } from '../../core/slowest-link.ts'
+import { drainMs } from '../../core/mesh/slowest-link.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import { channelBroken } from '../byte-stream.ts'
 import { ReceivedBytes } from '../received-bytes.ts'
 import type { PeerId, TakeChunk } from '../transport.ts'

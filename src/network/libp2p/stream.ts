@@ -1,6 +1,6 @@
 import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { pipe } from 'it-pipe'
-import { systemClock } from '../../core/clock.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import { FramedChannel } from '../framed-channel.ts'
 import type { Channel, PeerId } from '../transport.ts'

@@ -1,7 +1,7 @@
 import type { AbortOptions } from '@libp2p/interface'
 import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type SendResult } from '@libp2p/utils'
-import { abortable } from '../../core/abortable.ts'
 import { asError } from '../../core/errors.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { Channel } from '../transport.ts'
 
 /** Unsent bytes at which the sender is held back. */

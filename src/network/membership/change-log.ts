@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { type MembershipEvent, type Telemetry, warn } from '../../core/telemetry.ts'
+import { type MembershipEvent, type Telemetry, warn } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /** At most this many changes are recorded one by one in each window of `ms`. The others are summed up in one line. */
 const ONE_BY_ONE = { changes: 64, ms: 60_000 }

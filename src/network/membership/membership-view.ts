@@ -1,4 +1,4 @@
-import type { Reputation } from '../../core/reputation.ts'
+import type { Reputation } from '../../core/mesh/reputation.ts'
 import type { PeerId } from '../transport.ts'
 import { allowedSilence, isEstablished, type Status, sameItems } from './status.ts'
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { MAX_SHARDS } from '../../core/layout.ts'
+import { MAX_SHARDS } from '../../core/model/layout.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import {
   MAX_NAME,
   MAX_REPORTED_EXCHANGES,

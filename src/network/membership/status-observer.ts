@@ -1,6 +1,6 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
 import { discard } from '../../core/debug-log.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { PeerId, TopicValidator, Transport } from '../transport.ts'
 import { statusTopic } from './membership.ts'
 import { MembershipView } from './membership-view.ts'

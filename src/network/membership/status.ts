@@ -1,7 +1,7 @@
 import * as z from 'zod'
-import { MAX_SHARDS } from '../../core/layout.ts'
-import { PEER_NAME } from '../../core/peer-name.ts'
-import { declareTopic } from '../../core/protocols.ts'
+import { PEER_NAME } from '../../core/mesh/peer-name.ts'
+import { declareTopic } from '../../core/mesh/protocols.ts'
+import { MAX_SHARDS } from '../../core/model/layout.ts'
 
 /** Version of the status, which every peer publishes at each heartbeat. */
 export const STATUS_VERSION = 2

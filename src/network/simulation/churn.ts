@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
 import type { PeerId } from '../transport.ts'
 import { parseInit } from './parse-init.ts'
 

@@ -1,6 +1,6 @@
 import { mean } from 'd3-array'
 import * as z from 'zod'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
 import type { PeerId } from '../transport.ts'
 import { parseInit } from './parse-init.ts'
 import { places } from './places.ts'

@@ -1,4 +1,4 @@
-import type { Timer } from '../../core/clock.ts'
+import type { Timer } from '../../core/time/clock.ts'
 import type { PeerId } from '../transport.ts'
 import type { Links } from './links.ts'
 

@@ -1,4 +1,4 @@
-import type { Timer } from '../../core/clock.ts'
+import type { Timer } from '../../core/time/clock.ts'
 import type { Wire } from '../local-stream.ts'
 import type { PeerId } from '../transport.ts'
 import type { Flow, Flows } from './flows.ts'

@@ -1,6 +1,6 @@
-import type { Timer } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { Random } from '../../core/random.ts'
+import type { Random } from '../../core/math/random.ts'
+import type { Timer } from '../../core/time/clock.ts'
 import type { Wire } from '../local-stream.ts'
 import { LocalTransport, type Medium, type Published, pairName } from '../local-transport.ts'
 import { ownerOf } from '../topics.ts'

@@ -1,5 +1,5 @@
-import { systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import { BorrowedBlocks, type Lender } from '../../exchange/lending/borrowed-blocks.ts'
 import type { DivisibleModel } from '../../pretrained/blocks/divisible-model.ts'
 import { modelHash } from '../../run/model-files/converted-folder.ts'

@@ -1,6 +1,6 @@
 import { BlockRow } from '../../compute/lending/block-row.ts'
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { BorrowedBlocks, type Lender } from '../../exchange/lending/borrowed-blocks.ts'
 import type { Loan } from '../../exchange/lending/loan.ts'
 import type { LaterStages } from '../../pretrained/blocks/open-stage.ts'

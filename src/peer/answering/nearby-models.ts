@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
 import { discard } from '../../core/debug-log.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
+import type { Telemetry } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { askForOffer, type Offer } from './offer.ts'
 

@@ -1,9 +1,8 @@
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
 import { messages } from '../../network/messages.ts'
-import type { Channel } from '../../network/transport.ts'
-import { receiveBytes } from '../../network/transport.ts'
+import { type Channel, receiveBytes } from '../../network/transport.ts'
 import { MOST_TOKENS } from './offer.ts'
 
 /** The milliseconds after which a host that has no new token sends an empty chunk, to show that it is alive. */

@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { NearbyModel } from './nearby-models.ts'
 import {

@@ -1,4 +1,4 @@
-import { tokenSet } from '../../compute/data/token-set.ts'
+import { tokenSet } from '../../compute/data/tokenizers/tokenizer.ts'
 import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
 import { statusTopic } from '../../network/membership/membership.ts'
 import { AnswerHost, type AnswerHostComponents } from './answer-host.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /** Yields the source's items, and `undefined` whenever none has come for `ms`, so that a sender can show life. */
 export async function* withSignsOfLife<T>(

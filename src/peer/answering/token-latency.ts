@@ -1,4 +1,4 @@
-import { remember } from '../../core/remember.ts'
+import { remember } from '../../core/math/remember.ts'
 
 /** The weight of the newest answer in the moving average. */
 const NEWEST = 0.3

@@ -1,13 +1,11 @@
-import type { Delivery } from '../../core/delivery.ts'
-import type { LongVector } from '../../core/long-vector.ts'
-import { withStepsOf } from '../../core/model-version.ts'
+import type { Delivery } from '../../core/events/delivery.ts'
+import { withStepsOf } from '../../core/model/model-version.ts'
+import type { LongVector } from '../../core/vectors/long-vector.ts'
 import type { Averager } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { CheckpointStore } from '../../run/checkpoint/checkpoint-store.ts'
-import type { ModelState } from '../../run/checkpoint/model-state.ts'
-import { currentModel } from '../../run/checkpoint/model-state.ts'
-import type { FinishSettings } from '../ending/finish.ts'
-import { finishTogether } from '../ending/finish.ts'
+import { currentModel, type ModelState } from '../../run/checkpoint/model-state.ts'
+import { type FinishSettings, finishTogether } from '../ending/finish.ts'
 import type { Claim } from '../member/claim.ts'
 import type {
   Adopted,

@@ -1,6 +1,6 @@
 import prettyMilliseconds from 'pretty-ms'
 import { MurmurError } from '../../core/errors.ts'
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/group-bounds.ts'
 import type { FamilyComponents } from './averaged-model.ts'
 

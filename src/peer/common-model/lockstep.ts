@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { SwarmMember } from '../member/swarm-member.ts'
 import { NEEDED_MS } from '../progress/pacer.ts'

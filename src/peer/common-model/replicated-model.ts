@@ -1,19 +1,23 @@
-import { type Delivery, LONGEST_FLUSH_MS } from '../../core/delivery.ts'
-import type { LogCounts } from '../../core/log-counts.ts'
-import type { LongSource, LongVector } from '../../core/long-vector.ts'
-import { filling, hashLong, release, withHashes } from '../../core/long-vector.ts'
-import { scratchOf } from '../../core/parameters.ts'
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
+import { type Delivery, LONGEST_FLUSH_MS } from '../../core/events/delivery.ts'
+import type { LogCounts } from '../../core/events/log-counts.ts'
+import {
+  filling,
+  hashLong,
+  type LongSource,
+  type LongVector,
+  release,
+  withHashes,
+} from '../../core/vectors/long-vector.ts'
+import { scratchOf } from '../../core/vectors/parameters.ts'
 import type { SharedModel } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { ModelState } from '../../run/checkpoint/model-state.ts'
-import { bareState, restoreModel } from '../../run/checkpoint/model-state.ts'
+import { bareState, type ModelState, restoreModel } from '../../run/checkpoint/model-state.ts'
 import { finishTogether } from '../ending/finish.ts'
 import { linger } from '../ending/linger.ts'
 import { hasRunAhead } from '../member/claim.ts'
 import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin } from '../member/common-model.ts'
-import type { Ending, EndingActions } from '../member/ending.ts'
-import { ENDS_ALONE, lingerMs } from '../member/ending.ts'
+import { ENDS_ALONE, type Ending, type EndingActions, lingerMs } from '../member/ending.ts'
 import { AveragedModel } from './averaged-model.ts'
 
 /** The most steps that are permitted at once, so that a site can take another model soon after a fork. */

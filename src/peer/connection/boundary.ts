@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { findProtocol, findTopic } from '../../core/protocols.ts'
+import { findProtocol, findTopic } from '../../core/mesh/protocols.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import type { Transport } from '../../network/transport.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'

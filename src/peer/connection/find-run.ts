@@ -1,6 +1,6 @@
-import { type Clock, systemClock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import { type Clock, systemClock } from '../../core/time/clock.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
 import { statusTopic } from '../../network/membership/membership.ts'
 import { isVersionConflict } from '../../network/protocol-mismatch.ts'
 import { relaysOf } from '../../network/reach.ts'

@@ -1,7 +1,7 @@
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
-import { systemClock } from '../../core/clock.ts'
-import { followFile } from '../../core/follow-file.ts'
-import { failedTo } from '../../core/storage.ts'
+import { followFile } from '../../core/files/follow-file.ts'
+import { failedTo } from '../../core/files/storage.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import { AdmissionGate } from '../../network/admission.ts'
 import { listRule, PeerList } from '../../network/peer-list.ts'
 

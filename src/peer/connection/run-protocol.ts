@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { declareProtocol } from '../../core/protocols.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { converse } from '../../network/request.ts'
 import { MAX_MESSAGE_BYTES, type PeerId, type Transport } from '../../network/transport.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'

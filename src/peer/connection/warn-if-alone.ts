@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 
 interface Components {

@@ -1,5 +1,5 @@
-import { type CategoryName, maySend } from '../../core/disclosure-categories.ts'
-import type { RunReport, SiteScores } from '../../core/run-report.ts'
+import type { RunReport, SiteScores } from '../../core/events/run-report.ts'
+import { type CategoryName, maySend } from '../../core/mesh/disclosure-categories.ts'
 import type { Concern, Reading, Vitals } from '../member/vitals.ts'
 import type { GuaranteeSources } from './guarantee.ts'
 

@@ -1,5 +1,5 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
-import type { PrivacyGuarantee } from '../../core/run-report.ts'
+import type { PrivacyGuarantee } from '../../core/events/run-report.ts'
 import type { LoopNotes } from '../member/vitals.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
 

@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
 import { isErrorCode, type MurmurError } from '../../core/errors.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /**
  * The pause between two attempts, which doubles from the first value to the last. Each attempt fills whatever space

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { isLeftOut } from '../member/vitals.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 

@@ -1,4 +1,4 @@
-import type { MissingSite, NamedSite, RunResult } from '../../core/telemetry.ts'
+import type { MissingSite, NamedSite, RunResult } from '../../core/events/telemetry.ts'
 import type { Ending } from '../member/ending.ts'
 import type { Site } from '../sites/roster.ts'
 import { type Lack, type Views, verdictOf } from './verdict.ts'

@@ -1,4 +1,4 @@
-import { release } from '../../core/long-vector.ts'
+import { release } from '../../core/vectors/long-vector.ts'
 import { type ModelState, restoreModel, saveModel } from '../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'

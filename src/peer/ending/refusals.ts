@@ -1,4 +1,4 @@
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import type { Refusal, RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { namesText } from '../../run/records/result-text.ts'

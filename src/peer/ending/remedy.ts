@@ -1,5 +1,5 @@
-import type { MissingReason } from '../../core/run-report.ts'
-import type { RunResult } from '../../core/telemetry.ts'
+import type { MissingReason } from '../../core/events/run-report.ts'
+import type { RunResult } from '../../core/events/telemetry.ts'
 import type { SitePlan } from '../sites/site-plan.ts'
 import type { Refusals } from './refusals.ts'
 

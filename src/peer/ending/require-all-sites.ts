@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { RunResult } from '../../core/telemetry.ts'
+import type { RunResult } from '../../core/events/telemetry.ts'
 import { isLost, missingText } from '../../run/records/result-text.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { poolsOwnData } from '../../run/specification/sites.ts'

@@ -1,6 +1,6 @@
 // These functions word two causes of a poor result that lie outside the model's version: a site that never took part, and a
 // missing path between two sites.
-import type { NamedSite, RunResult } from '../../core/telemetry.ts'
+import type { NamedSite, RunResult } from '../../core/events/telemetry.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { namesText } from '../../run/records/result-text.ts'

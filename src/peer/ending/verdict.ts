@@ -1,4 +1,4 @@
-import type { MissingReason } from '../../core/run-report.ts'
+import type { MissingReason } from '../../core/events/run-report.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 export interface Lack {

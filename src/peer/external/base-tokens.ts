@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises'
-import { tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import { tokenTexts } from '../../compute/data/tokenizers/tokenizer-json.ts'
 import { readGgufHeader } from '../../pretrained/gguf/gguf-header.ts'
 import { PREFIX } from '../../pretrained/gguf/gguf-tokens.ts'
 

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 
 type Visit = (offset: number, values: Float32Array) => Promise<void>
 

@@ -8,14 +8,15 @@ import type {
   TrainerDescription,
   TrainerState,
 } from '../../compute/trainer/trainer.ts'
-import { abortable } from '../../core/abortable.ts'
-import { createArena } from '../../core/arena.ts'
-import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
-import { copyLong, type LongVector, type PagedVector, release } from '../../core/long-vector.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import type { StepScaling } from '../../core/model/step-scaling.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable, withDeadline } from '../../core/time/deadline.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
+import { createArena } from '../../core/vectors/arena.ts'
+import { copyLong, type LongVector, type PagedVector, release } from '../../core/vectors/long-vector.ts'
 import {
   type GradientReducer,
   type MomentShares,
@@ -23,10 +24,8 @@ import {
   type Stamp,
   type SumInit,
   sharedFloats,
-} from '../../core/parameters.ts'
-import { Semaphore } from '../../core/semaphore.ts'
-import type { StepScaling } from '../../core/step-scaling.ts'
-import { addScaled, allFinite, roughSumOfSquares } from '../../core/vector.ts'
+} from '../../core/vectors/parameters.ts'
+import { addScaled, allFinite, roughSumOfSquares } from '../../core/vectors/vector.ts'
 import { bareState } from '../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { rulesOf } from '../member/rules.ts'

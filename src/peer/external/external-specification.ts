@@ -1,5 +1,5 @@
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { sha256Of } from '../../core/sha256.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import { type Override, rankOf, writtenSettings } from '../../run/specification/overrides.ts'
 import { parseSpecification } from '../../run/specification/parse.ts'

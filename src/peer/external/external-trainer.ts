@@ -1,6 +1,6 @@
 import type { SiteState, StepReport } from '../../compute/trainer/trainer.ts'
-import type { Moments, SumInit } from '../../core/parameters.ts'
-import type { StepScaling } from '../../core/step-scaling.ts'
+import type { StepScaling } from '../../core/model/step-scaling.ts'
+import type { Moments, SumInit } from '../../core/vectors/parameters.ts'
 import type { LoopNews, LoopNotes, Reading } from '../member/vitals.ts'
 
 export interface ExternalTensor {

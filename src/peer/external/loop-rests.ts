@@ -1,5 +1,5 @@
-import { abortable } from '../../core/abortable.ts'
 import { discard } from '../../core/debug-log.ts'
+import { abortable } from '../../core/time/deadline.ts'
 
 /**
  * Holds a user's training loop still between two steps, which is called a rest: for any number of readers (`hold`), or

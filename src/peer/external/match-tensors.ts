@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { ExternalModel } from './external-trainer.ts'
 

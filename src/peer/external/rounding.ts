@@ -1,5 +1,5 @@
-import { simdFor } from '../../core/arena.ts'
-import type { ParameterHost } from '../../core/parameters.ts'
+import { simdFor } from '../../core/vectors/arena.ts'
+import type { ParameterHost } from '../../core/vectors/parameters.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { ExternalModel } from './external-trainer.ts'
 import type { Span } from './match-tensors.ts'

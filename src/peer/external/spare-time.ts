@@ -1,6 +1,6 @@
 import { cpus } from 'node:os'
-import type { Clock } from '../../core/clock.ts'
-import { type ProcessorTime, processorTime } from '../../core/processor-time.ts'
+import { type ProcessorTime, processorTime } from '../../core/machine/processor-time.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /**
  * The bounds on the cores that count as idle. A busy machine must still exchange. On a large idle one, exchanges would

@@ -1,5 +1,5 @@
 import { discard } from '../../core/debug-log.ts'
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
 import { warnIfRelayed } from '../connection/relay-warning.ts'
 import { warnIfAlone } from '../connection/warn-if-alone.ts'
 import type { ServiceStart } from '../member/services.ts'

@@ -1,6 +1,6 @@
 import { isErrorCode } from '../../core/errors.ts'
-import { SingleFlight } from '../../core/single-flight.ts'
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
+import { SingleFlight } from '../../core/time/single-flight.ts'
 import { type AsideFolder, pagedStore } from '../../run/checkpoint/checkpoint-store.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
 import { saveWhenThereIsSpace } from '../ending/await-space.ts'

@@ -1,5 +1,5 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 import type { SiteService } from '../member/services.ts'
 import type { SwarmMember } from '../member/swarm-member.ts'
 import { ProgressMeter } from '../progress/progress-meter.ts'

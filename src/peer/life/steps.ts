@@ -1,6 +1,6 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
 import { discard } from '../../core/debug-log.ts'
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
 import { nextReason, untilPause } from '../training/limits/pauses.ts'
 import type { LocalSite } from './local-site.ts'
 

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { type ModelVersion, modelVersion, outranks, stepsOf, workIn } from '../../core/model-version.ts'
+import { type ModelVersion, modelVersion, outranks, stepsOf, workIn } from '../../core/model/model-version.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** The largest number of refused models that a claim lists. */

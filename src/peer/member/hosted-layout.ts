@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 
 /**
  * Returns the layout of the whole parameter vector, listing only the hosted shards.

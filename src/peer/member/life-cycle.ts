@@ -1,5 +1,5 @@
 import { debug } from '../../core/debug-log.ts'
-import type { StateEvent, Telemetry } from '../../core/telemetry.ts'
+import type { StateEvent, Telemetry } from '../../core/events/telemetry.ts'
 import type { Status } from '../../network/membership/status.ts'
 
 export type Phase =

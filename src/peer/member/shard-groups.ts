@@ -1,6 +1,5 @@
-import { isExpert } from '../../core/expert-layout.ts'
-import type { Shard } from '../../core/layout.ts'
-import { MAX_SHARDS } from '../../core/layout.ts'
+import { MAX_SHARDS, type Shard } from '../../core/model/layout.ts'
+import { isExpert } from '../../core/model/shard-layout.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 import { sameItems } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol, declareTopic } from '../../core/protocols.ts'
+import { declareProtocol, declareTopic } from '../../core/mesh/protocols.ts'
 import { finalShards, shardClaims } from '../../run/checkpoint/shard-claims.ts'
 import {
   deliverySchema,

@@ -1,4 +1,4 @@
-import { lowerMedian } from '../../core/median.ts'
+import { lowerMedian } from '../../core/math/median.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { TokenCounts } from '../../run/checkpoint/checkpoint-store.ts'
 

@@ -1,4 +1,4 @@
-import { ALL_PEERS, type Telemetry } from '../../core/telemetry.ts'
+import { ALL_PEERS, type Telemetry } from '../../core/events/telemetry.ts'
 import type { Transport } from '../../network/transport.ts'
 
 /** Adds to each event between two peers whether their connection is direct or relayed, which can change at any time. */

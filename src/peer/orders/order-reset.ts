@@ -1,7 +1,6 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { expertName } from '../../core/expert-layout.ts'
-import { splitShardNames } from '../../core/split-layout.ts'
+import { expertName, splitShardNames } from '../../core/model/shard-layout.ts'
 import { resetOf, resetsIn } from '../../network/access/revocations.ts'
 import { readRevocations } from '../../run/access/run-key.ts'
 import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'

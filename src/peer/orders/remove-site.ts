@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
-import { saveFile } from '../../core/replace-file.ts'
-import { readIfPresent } from '../../core/storage.ts'
+import { saveFile } from '../../core/files/replace-file.ts'
+import { readIfPresent } from '../../core/files/storage.ts'
 import { removalOf } from '../../network/access/revocations.ts'
 import { encodeTicket } from '../../network/access/ticket.ts'
 import type { PeerId } from '../../network/transport.ts'

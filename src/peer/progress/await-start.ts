@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { splitIndexOf } from '../../core/split-layout.ts'
+import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'

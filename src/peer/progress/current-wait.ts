@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
-import { MOST_AWAITED, type Wait } from '../../core/wait.ts'
+import type { Telemetry } from '../../core/events/telemetry.ts'
+import { MOST_AWAITED, type Wait } from '../../core/events/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Membership } from '../../network/membership/membership.ts'
 
 /** The milliseconds from which a wait is worth telling, and between two events about the same wait. */

@@ -1,4 +1,4 @@
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
 import { Quota } from '../../network/quota.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Pace } from '../../run/specification/sites.ts'

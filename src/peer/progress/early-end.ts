@@ -1,5 +1,4 @@
-import type { Telemetry } from '../../core/telemetry.ts'
-import { warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'

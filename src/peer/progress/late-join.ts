@@ -1,5 +1,5 @@
-import { median } from '../../core/median.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import { median } from '../../core/math/median.ts'
 import { isForgotten } from '../sites/versions/model-version-tracker.ts'
 
 /** A site is late once this share of the run is over. */

@@ -1,5 +1,5 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { CommonModel } from '../member/common-model.ts'
 import type { AveragingSite } from '../member/hosted-averaging.ts'

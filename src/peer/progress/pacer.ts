@@ -1,6 +1,6 @@
 import prettyMilliseconds from 'pretty-ms'
-import type { Clock } from '../../core/clock.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { isLeftOut } from '../member/vitals.ts'
 import type { Roster, Site } from '../sites/roster.ts'
 import type { SitePlan } from '../sites/site-plan.ts'

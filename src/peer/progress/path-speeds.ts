@@ -1,5 +1,5 @@
-import { lowerMedian } from '../../core/median.ts'
-import { remember } from '../../core/remember.ts'
+import { lowerMedian } from '../../core/math/median.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { Transfer } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
 

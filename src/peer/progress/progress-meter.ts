@@ -1,4 +1,4 @@
-import { lossWindow } from '../../core/loss-window.ts'
+import { lossWindow } from '../../core/math/loss-window.ts'
 
 /** The number of steps over which the mean of the step time decays. */
 const WINDOW = 20

@@ -1,4 +1,4 @@
-import type { RunResult, Telemetry } from '../../core/telemetry.ts'
+import type { RunResult, Telemetry } from '../../core/events/telemetry.ts'
 
 /** Holds how the run ended, in this session or before the checkpoint. */
 export class RunOutcome {

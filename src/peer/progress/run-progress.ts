@@ -1,4 +1,4 @@
-import type { RunResult } from '../../core/telemetry.ts'
+import type { RunResult } from '../../core/events/telemetry.ts'
 import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
 import { hasSites, trainsTogether } from '../../run/specification/sites.ts'
 import type { SwarmMember } from '../member/swarm-member.ts'

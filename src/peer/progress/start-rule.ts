@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Pace } from '../../run/specification/sites.ts'
 import type { SwarmMemberInit } from '../member/swarm-member.ts'
 import type { Site } from '../sites/roster.ts'

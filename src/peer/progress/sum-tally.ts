@@ -1,5 +1,5 @@
-import type { SumOutcome } from '../../core/parameters.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import type { SumOutcome } from '../../core/vectors/parameters.ts'
 
 /** The number of skipped steps in a row that loss scaling does not explain: it halves a scale of 2^16 with each. */
 const MOST_SKIPPED = 24

@@ -1,4 +1,4 @@
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { trainsTogether } from '../../run/specification/sites.ts'
 import { rulesOf } from '../member/rules.ts'

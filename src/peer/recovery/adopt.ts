@@ -1,4 +1,4 @@
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
 import { adoptModel, type ModelState, restoreModel } from '../../run/checkpoint/model-state.ts'
 import type { Adopted } from '../member/common-model.ts'
 import type { EndingActions } from '../member/ending.ts'

@@ -1,6 +1,6 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { allFinite } from '../../core/vector.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { allFinite } from '../../core/vectors/vector.ts'
 
 // Under all-reduce, equal gradients make equal steps only with equal optimizers, so a site that catches up also fetches
 // the optimizer's state. A built-in optimizer is sent as float32 values: its age in steps, then its vectors.

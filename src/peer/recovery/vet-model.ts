@@ -1,6 +1,6 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
-import { type LongSource, pagesOf, readRange } from '../../core/long-vector.ts'
-import { addScaled, sumOfSquares } from '../../core/vector.ts'
+import { type LongSource, pagesOf, readRange } from '../../core/vectors/long-vector.ts'
+import { addScaled, sumOfSquares } from '../../core/vectors/vector.ts'
 import { lossOf, type ModelState } from '../../run/checkpoint/model-state.ts'
 
 /** A model is clearly worse than another if its loss is more than this many times as high. */

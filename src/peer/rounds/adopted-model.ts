@@ -1,12 +1,19 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
-import { systemClock as clock } from '../../core/clock.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
-import { hashLong, type LongSource, type LongVector, pagesOf, release, writeRange } from '../../core/long-vector.ts'
-import { progressClock } from '../../core/progress-clock.ts'
-import { declareProtocol } from '../../core/protocols.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
+import { systemClock as clock } from '../../core/time/clock.ts'
+import { progressClock } from '../../core/time/progress-clock.ts'
+import {
+  hashLong,
+  type LongSource,
+  type LongVector,
+  pagesOf,
+  release,
+  writeRange,
+} from '../../core/vectors/long-vector.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { askOn, inTime, longRequest } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'

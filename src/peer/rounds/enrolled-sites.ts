@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
-import { readStored, writeStored } from '../../core/stored-json.ts'
+import { readStored, writeStored } from '../../core/files/stored-json.ts'
 import { excludedBy } from '../../network/access/revocations.ts'
 import { readRevocations } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import * as z from 'zod'
-import { readStored, writeStored } from '../../core/stored-json.ts'
+import { readStored, writeStored } from '../../core/files/stored-json.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
 
 const contents = z.object({

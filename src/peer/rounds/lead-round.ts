@@ -1,6 +1,6 @@
-import { systemClock as clock } from '../../core/clock.ts'
 import { isErrorCode, MurmurError, usage } from '../../core/errors.ts'
-import { warn } from '../../core/telemetry.ts'
+import { warn } from '../../core/events/telemetry.ts'
+import { systemClock as clock } from '../../core/time/clock.ts'
 import { SigningKey } from '../../network/access/signatures.ts'
 import { addressesOf, formatInvitation, parseInvitation } from '../../run/access/invitation.ts'
 import { groupId, openRunKey, parseRunKey, shownTicket } from '../../run/access/run-key.ts'

@@ -1,5 +1,5 @@
-import { systemClock as clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { systemClock as clock } from '../../core/time/clock.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import type { Transport } from '../../network/transport.ts'
 import { introducersOf } from '../../run/access/invitation.ts'

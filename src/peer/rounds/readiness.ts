@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
 import { type ErrorCode, MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { type SiteData, withLabelDefault } from '../../run/own-data/site-data.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'

@@ -1,5 +1,5 @@
-import { systemClock as clock } from '../../core/clock.ts'
-import { hashLong } from '../../core/long-vector.ts'
+import { systemClock as clock } from '../../core/time/clock.ts'
+import { hashLong } from '../../core/vectors/long-vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { readPagedCheckpoint, readProgress } from '../../run/checkpoint/checkpoint-file.ts'
 import type { FinishedRound } from '../../run/checkpoint/stored-rounds.ts'

@@ -1,4 +1,4 @@
-import { median } from '../../core/median.ts'
+import { median } from '../../core/math/median.ts'
 import type { Contribution, SharedMoments } from '../../exchange/averager.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { trainsTogether } from '../../run/specification/sites.ts'

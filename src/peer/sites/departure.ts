@@ -1,5 +1,5 @@
-import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
-import type { Clock } from '../../core/clock.ts'
+import { decodeBase64, encodeBase64 } from '../../core/bytes/base64.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { Departure } from '../member/site-report.ts'
 import { SiteReports } from './site-reports.ts'

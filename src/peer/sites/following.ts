@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
 import { discard } from '../../core/debug-log.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Roster } from './roster.ts'
 import type { SiteReports } from './site-reports.ts'
 

@@ -1,5 +1,5 @@
 import type { PeerTrainer, StepReport } from '../../compute/trainer/trainer.ts'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
 import { hasFrozenA } from '../../run/specification/private-defaults.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'

@@ -1,6 +1,6 @@
-import { isExpert } from '../../core/expert-layout.ts'
-import type { ParameterLayout, Shard } from '../../core/layout.ts'
-import { rootMeanSquare, sumOfSquares } from '../../core/vector.ts'
+import type { ParameterLayout, Shard } from '../../core/model/layout.ts'
+import { isExpert } from '../../core/model/shard-layout.ts'
+import { rootMeanSquare, sumOfSquares } from '../../core/vectors/vector.ts'
 
 /**
  * The largest root mean square of an expert from another peer, in multiples of that of the trunk, which is all that

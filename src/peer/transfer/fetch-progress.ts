@@ -1,6 +1,6 @@
 import prettyBytes from 'pretty-bytes'
 import prettyMilliseconds from 'pretty-ms'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /** Called with the bytes that have arrived, for every chunk. */
 export type OnProgress = (done: number, total: number) => void

@@ -1,6 +1,6 @@
-import { requireTokenizerHash } from '../../compute/data/open-tokenizer.ts'
-import type { Clock } from '../../core/clock.ts'
+import { requireTokenizerHash } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { fetchFile } from './file-protocol.ts'

@@ -1,13 +1,12 @@
 import * as z from 'zod'
 import { BYTES_PER_EXPERT, MOST_EXPERTS } from '../../compute/data/routing/router.ts'
-import { LARGEST_TOKENIZER } from '../../compute/data/tokenizer-json.ts'
-import type { Clock } from '../../core/clock.ts'
-import { progressClock } from '../../core/progress-clock.ts'
-import { declareProtocol } from '../../core/protocols.ts'
+import { LARGEST_TOKENIZER } from '../../compute/data/tokenizers/tokenizer-json.ts'
+import { declareProtocol } from '../../core/mesh/protocols.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { progressClock } from '../../core/time/progress-clock.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { inTime, longRequest } from '../../network/request.ts'
-import type { Channel, PeerId, Transport } from '../../network/transport.ts'
-import { receiveBytes } from '../../network/transport.ts'
+import { type Channel, type PeerId, receiveBytes, type Transport } from '../../network/transport.ts'
 
 const headerOf = (largest: number) => z.strictObject({ bytes: z.int().min(1).max(largest) })
 

@@ -1,7 +1,7 @@
-import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { remember } from '../../core/remember.ts'
+import { remember } from '../../core/math/remember.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { ANSWER_TIMEOUT } from './state-protocol.ts'
 

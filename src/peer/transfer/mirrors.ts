@@ -1,6 +1,6 @@
-import { abortable } from '../../core/abortable.ts'
 import { asError } from '../../core/errors.ts'
-import type { Shard } from '../../core/layout.ts'
+import type { Shard } from '../../core/model/layout.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { offerOf, type ReceiverComponents, ShardReceiver } from './shard-receiver.ts'
 import { STATE_PROTOCOL } from './state-protocol.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { hostOfChannel } from '../../network/host.ts'
 import type { Channel } from '../../network/transport.ts'
 

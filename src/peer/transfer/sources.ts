@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { asError, isErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { withDeadline } from '../../core/time/deadline.ts'
 import { isVersionConflict } from '../../network/protocol-mismatch.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 

@@ -1,6 +1,7 @@
-import type { Clock } from '../../core/clock.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
-import type { RangeHash } from '../../core/long-vector.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { startSha256 } from '../../core/bytes/sha256.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import {
   copyLong,
   filling,
@@ -8,13 +9,12 @@ import {
   type LongSource,
   type LongVector,
   pagesOf,
+  type RangeHash,
   release,
   withHashes,
-} from '../../core/long-vector.ts'
-import { type ParameterHost, scratchOf } from '../../core/parameters.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { startSha256 } from '../../core/sha256.ts'
-import { allFinite } from '../../core/vector.ts'
+} from '../../core/vectors/long-vector.ts'
+import { type ParameterHost, scratchOf } from '../../core/vectors/parameters.ts'
+import { allFinite } from '../../core/vectors/vector.ts'
 import type { Manifest } from './state-protocol.ts'
 
 export interface ModelLender {

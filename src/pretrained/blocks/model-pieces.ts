@@ -1,5 +1,5 @@
 import type { DecoderPiece } from '../../compute/decoder/worker-protocol.ts'
-import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
+import type { BlockRange, LentBlocks } from '../../core/model/lent-blocks.ts'
 import { blockPieces, decoderPiece, type PiecesInit, type ReadModel, spareOf } from './block-pieces.ts'
 
 /**

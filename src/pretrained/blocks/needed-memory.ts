@@ -1,6 +1,6 @@
 import { type Network, weightBytes } from '../../compute/decoder/network.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
-import type { BlockRange } from '../../core/lent-blocks.ts'
+import type { BlockRange } from '../../core/model/lent-blocks.ts'
 
 /** The bytes that ONNX Runtime and its thread need. */
 const RUNTIME = 80_000_000

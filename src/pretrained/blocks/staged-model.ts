@@ -1,4 +1,4 @@
-import type { BlockRange } from '../../core/lent-blocks.ts'
+import type { BlockRange } from '../../core/model/lent-blocks.ts'
 import type { AnyModel, StreamedModel } from '../streamed-model.ts'
 
 /** One pipeline stage of a trained model. */

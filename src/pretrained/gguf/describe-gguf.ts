@@ -1,5 +1,5 @@
 import { precisionOf } from '../../compute/weights/tensor-format.ts'
-import type { ReadableFile } from '../../core/readable-file.ts'
+import type { ReadableFile } from '../../core/files/readable-file.ts'
 import { expertMarkIn } from '../expert-mark.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { collectGarbage } from '../../core/collect-garbage.ts'
+import { collectGarbage } from '../../core/machine/collect-garbage.ts'
 import { ggufExpertMetadata } from '../expert-mark.ts'
 import { describeModelFolder, type FolderReader } from '../huggingface/model-folder.ts'
 import { writeFiles } from '../huggingface/write-files.ts'

@@ -1,5 +1,5 @@
 import { type BlockFormat, blockFormats, formatName } from '../../compute/weights/block-formats.ts'
-import type { ReadableFile } from '../../core/readable-file.ts'
+import type { ReadableFile } from '../../core/files/readable-file.ts'
 import { elements } from '../huggingface/safetensors.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'

@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises'
-import { failedTo } from '../../core/storage.ts'
+import { failedTo } from '../../core/files/storage.ts'
 import { readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
 

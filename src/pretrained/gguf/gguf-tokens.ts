@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { endTokens, type SpecialToken } from '../../compute/data/end-tokens.ts'
-import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
+import { endTokens, type SpecialToken } from '../../compute/data/chat/text-format.ts'
+import { parseTokenizer } from '../../compute/data/tokenizers/parse-tokenizer.ts'
 import { chatOf } from '../chat-of.ts'
 import type { ModelTokens } from '../language-model.ts'
 import { readFields } from '../read-fields.ts'

@@ -1,7 +1,7 @@
 import type { StoredBase, TransformersModel } from '../../compute/models/frozen-model.ts'
 import { transformerOf } from '../../compute/models/registry.ts'
 import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
-import { layoutParameters, type TensorSpec } from '../../core/layout.ts'
+import { layoutParameters, type TensorSpec } from '../../core/model/layout.ts'
 import { isGain } from '../architectures/architecture.ts'
 import { architectureOf } from '../architectures/architectures.ts'
 import { createDescribed } from '../load-model.ts'

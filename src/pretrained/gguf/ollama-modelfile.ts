@@ -1,4 +1,4 @@
-import type { ChatMessage, ChatTemplate } from '../../compute/data/chat-template.ts'
+import type { ChatMessage, ChatTemplate } from '../../compute/data/chat/chat-template.ts'
 import type { ModelTokens } from '../language-model.ts'
 import { sharedSampling } from './stored-sampling.ts'
 

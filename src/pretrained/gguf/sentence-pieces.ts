@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import type { TokenizerJson } from '../../compute/data/tokenizer-json.ts'
+import type { TokenizerJson } from '../../compute/data/tokenizers/tokenizer-json.ts'
 import { type Fields, readFields } from '../read-fields.ts'
 import type { Encoding } from './encoding.ts'
 import type { StoredValues } from './header-bytes.ts'

@@ -1,5 +1,4 @@
-import { joinedFile, type Segment } from '../../core/joined-file.ts'
-import type { ReadableFile } from '../../core/readable-file.ts'
+import { joinedFile, type ReadableFile, type Segment } from '../../core/files/readable-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 

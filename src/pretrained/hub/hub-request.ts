@@ -1,6 +1,6 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
-import { abortable } from '../../core/abortable.ts'
-import { systemClock } from '../../core/clock.ts'
+import { systemClock } from '../../core/time/clock.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import { send } from './http-request.ts'
 import type { HubSettings } from './hub-settings.ts'
 import { currentToken } from './renew-login.ts'

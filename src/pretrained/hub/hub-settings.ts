@@ -1,8 +1,8 @@
 import { join, resolve } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { expandHome } from '../../core/expand-home.ts'
+import { expandHome } from '../../core/files/home-directory.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { profileTokens, readLogins } from './stored-logins.ts'
 
 export interface HubSettings {

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
-import { hashFile } from '../../core/hash-file.ts'
-import { rememberedHash, rememberHash } from '../../core/remembered-hash.ts'
+import { hashFile } from '../../core/files/hash-file.ts'
+import { rememberedHash, rememberHash } from '../../core/files/remembered-hash.ts'
 
 /** Whether a file has a hash. @param hash the Hub's: SHA-256 for a large file, and Git's blob id for a small one */
 export async function matchesHash(path: string, hash: string, signal: AbortSignal): Promise<boolean> {

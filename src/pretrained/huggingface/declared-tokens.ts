@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizers/tokenizer-json.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { type DeclaredToken, specialTokensOf, type TokenSettings } from './token-settings.ts'
 

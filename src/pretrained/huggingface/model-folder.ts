@@ -1,7 +1,7 @@
 import { basename, dirname, resolve } from 'node:path'
 import type { TransformersModel } from '../../compute/models/frozen-model.ts'
 import type { ModelOutline } from '../../compute/models/outline.ts'
-import { storageError } from '../../core/storage.ts'
+import { storageError } from '../../core/files/storage.ts'
 import { snapshotName } from '../hub/hub-cache.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { ModelTokens } from '../language-model.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
-import { failedTo, ignoreErrno } from '../../core/storage.ts'
+import { failedTo, ignoreErrno } from '../../core/files/storage.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { tagWholeFloat } from './config-floats.ts'
 

@@ -1,4 +1,4 @@
-import type { ReadableFile } from '../../core/readable-file.ts'
+import type { ReadableFile } from '../../core/files/readable-file.ts'
 import { decodeHeader, decodePrefix, invalidCheckpoint, PREFIX_BYTES, type SafetensorsHeader } from './safetensors.ts'
 
 /** The header of an open file, as bytes and parsed. */

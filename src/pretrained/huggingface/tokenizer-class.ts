@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { TokenizerJson } from '../../compute/data/tokenizer-json.ts'
+import type { TokenizerJson } from '../../compute/data/tokenizers/tokenizer-json.ts'
 import { wordSplits } from '../gguf/word-splits.ts'
 import type { TokenSettings } from './token-settings.ts'
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizers/tokenizer-json.ts'
 import { exportedTemplate } from '../chat-of.ts'
 import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
 import { configText } from './config-floats.ts'

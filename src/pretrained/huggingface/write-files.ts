@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { blockFormats, formatNumbers } from '../../compute/weights/block-formats.ts'
-import { storageError } from '../../core/storage.ts'
+import { storageError } from '../../core/files/storage.ts'
 import { isGain } from '../architectures/architecture.ts'
 import { expertMetadata, type MayHoldExpert } from '../expert-mark.ts'
 import { StagedFiles } from '../staged-files.ts'

@@ -1,4 +1,4 @@
-import { plainChat } from '../../compute/data/chat-template.ts'
+import { plainChat } from '../../compute/data/chat/chat-template.ts'
 import { type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { requireArchitecture } from '../architectures/architectures.ts'

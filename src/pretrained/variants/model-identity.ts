@@ -1,5 +1,5 @@
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { startSha256 } from '../../core/sha256.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { startSha256 } from '../../core/bytes/sha256.ts'
 import type { LanguageModel } from '../language-model.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { rememberedHash } from '../../core/remembered-hash.ts'
+import { rememberedHash } from '../../core/files/remembered-hash.ts'
 import { ggufMetadata } from '../gguf/open-gguf.ts'
 import { type Family, invalidFamily, type Variant } from './family-file.ts'
 

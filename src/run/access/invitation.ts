@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { PEER_ID } from '../../core/peer-name.ts'
+import { PEER_ID } from '../../core/mesh/peer-name.ts'
 import { decodeTicket, encodeTicket, serialOf, type Ticket } from '../../network/access/ticket.ts'
 
 /**

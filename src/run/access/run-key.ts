@@ -1,10 +1,10 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { decodeBase64, decodeBase64Url, encodeBase64 } from '../../core/base64.ts'
-import { deriveKey } from '../../core/derive-key.ts'
+import { decodeBase64, decodeBase64Url, encodeBase64 } from '../../core/bytes/base64.ts'
+import { deriveKey } from '../../core/bytes/derive-key.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { saveFile } from '../../core/replace-file.ts'
-import { sha256Of } from '../../core/sha256.ts'
-import { failedTo, isErrno, readIfPresent, storageError } from '../../core/storage.ts'
+import { saveFile } from '../../core/files/replace-file.ts'
+import { failedTo, isErrno, readIfPresent, storageError } from '../../core/files/storage.ts'
 import { checkTag, parseStored } from '../../core/stored-formats.ts'
 import {
   excludedBy,

@@ -4,7 +4,7 @@ import { joinAdapters, joinedSettings, scaleRanks } from '../../compute/models/j
 import type { Model } from '../../compute/models/model.ts'
 import { tensorValues } from '../../compute/replica/named-tensors.ts'
 import type { ExpertAccess, Trainer } from '../../compute/trainer/trainer.ts'
-import { sharedFloats } from '../../core/parameters.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 
 /**
  * Returns a copy of a LoRA adapter that is being trained, in memory that threads share, so that a generator can use it.

@@ -1,5 +1,5 @@
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
-import { tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
+import { tokenTexts } from '../../compute/data/tokenizers/tokenizer-json.ts'
 import { adaptedLayers } from '../../compute/models/adapter.ts'
 import { isSoftPrompt } from '../../compute/models/adapter-kinds.ts'
 import { SOFT_PROMPT } from '../../compute/models/soft-prompt.ts'

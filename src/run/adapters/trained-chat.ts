@@ -1,4 +1,8 @@
-import type { ChatTemplate } from '../../compute/data/chat-template.ts'
+import type { ChatTemplate } from '../../compute/data/chat/chat-template.ts'
+import { jinjaChat } from '../../compute/data/chat/jinja-chat.ts'
+import { plainTemplate, systemPreamble, toolPreamble } from '../../compute/data/chat/own-templates.ts'
+import { usedVariables, withDefaults } from '../../compute/data/chat/template-defaults.ts'
+import { hasToolSyntax } from '../../compute/data/chat/tool-chat.ts'
 import {
   type PromptProbe,
   probeFailure,
@@ -6,13 +10,9 @@ import {
   trainedThought,
 } from '../../compute/data/examples/prompt-probes.ts'
 import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
-import { jinjaChat } from '../../compute/data/jinja-chat.ts'
-import { placeholderContent } from '../../compute/data/own-placeholder.ts'
-import { plainTemplate, systemPreamble, toolPreamble } from '../../compute/data/own-templates.ts'
-import { usedVariables, withDefaults } from '../../compute/data/template-defaults.ts'
+import { placeholderContent } from '../../compute/data/paths/placeholders.ts'
 import type { TextConfig } from '../../compute/data/text-data.ts'
-import { hasToolSyntax } from '../../compute/data/tool-chat.ts'
-import type { WarningReason } from '../../core/warnings.ts'
+import type { WarningReason } from '../../core/events/warnings.ts'
 import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 

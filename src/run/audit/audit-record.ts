@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { guaranteeSchema } from '../records/report-schema.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { AnswerEvent, CallsEvent, ExchangeEvent, Recorded } from '../../core/telemetry.ts'
+import type { AnswerEvent, CallsEvent, ExchangeEvent, Recorded } from '../../core/events/telemetry.ts'
 import { ACTIVATIONS, type AuditContent, MOST_LISTED } from './audit-record.ts'
 
 type Item<T extends 'answers' | 'exchanges' | 'membership' | 'transfers'> = Extract<

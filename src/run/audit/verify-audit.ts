@@ -1,6 +1,6 @@
 import { createReadStream, existsSync } from 'node:fs'
 import { MurmurError } from '../../core/errors.ts'
-import { storageError } from '../../core/storage.ts'
+import { storageError } from '../../core/files/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
 import { type AuditRecord, auditRecord, FIRST, hashOf, rotatedPath, signedBytes } from './audit-record.ts'
 

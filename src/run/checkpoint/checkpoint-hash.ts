@@ -1,6 +1,6 @@
-import type { TensorSlot } from '../../core/layout.ts'
-import { hashesOf, type LongSource, type RangeHash } from '../../core/long-vector.ts'
-import { startSha256 } from '../../core/sha256.ts'
+import { startSha256 } from '../../core/bytes/sha256.ts'
+import type { TensorSlot } from '../../core/model/layout.ts'
+import { hashesOf, type LongSource, type RangeHash } from '../../core/vectors/long-vector.ts'
 
 /**
  * Computes a checkpoint's SHA-256, which covers its header and then its values. From format 3 on, the header may cut

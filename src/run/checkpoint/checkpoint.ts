@@ -1,10 +1,10 @@
 import { open, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
-import type { ModelVersion } from '../../core/model-version.ts'
-import { renameFile } from '../../core/rename-file.ts'
-import { splitIndexOf } from '../../core/split-layout.ts'
-import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { renameFile } from '../../core/files/replace-file.ts'
+import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/files/storage.ts'
+import type { ModelVersion } from '../../core/model/model-version.ts'
+import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import { invalidCheckpoint } from '../../pretrained/huggingface/safetensors.ts'
 import {
   type CheckpointState,

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { isLocked } from '../../core/file-lock.ts'
+import { isLocked } from '../../core/files/file-lock.ts'
 import { ROUNDS, runPaths } from './run-directory.ts'
 import type { StoredRound } from './stored-rounds.ts'
 

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { ShardState } from './shard-claims.ts'
 
 export interface ShardCopy extends ShardState {

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { ExpertMoment } from '../../compute/replica/site-expert.ts'
 import type { PeerTrainer, SiteState, Trainer } from '../../compute/trainer/trainer.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, latestPaged, stateFolderOf, writeCheckpoint } from './checkpoint.ts'

@@ -1,4 +1,4 @@
-import { meanVector } from '../../core/vector.ts'
+import { meanVector } from '../../core/vectors/vector.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 
 /**

@@ -1,7 +1,7 @@
 import type { PeerTrainer, TrainerState } from '../../compute/trainer/trainer.ts'
-import { copyLong, filling, type LongSource, type LongVector, MOST_IN_MEMORY } from '../../core/long-vector.ts'
-import { scratchOf, sharedFloats } from '../../core/parameters.ts'
-import { random } from '../../core/random.ts'
+import { random } from '../../core/math/random.ts'
+import { copyLong, filling, type LongSource, type LongVector, MOST_IN_MEMORY } from '../../core/vectors/long-vector.ts'
+import { scratchOf, sharedFloats } from '../../core/vectors/parameters.ts'
 
 // These functions save and restore the state of any trainer. The model of a user's own loop may not fit into memory, so
 // it is copied page by page. Whoever gets a copy must release it.

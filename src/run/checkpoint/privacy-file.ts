@@ -9,10 +9,10 @@ import {
   privacySettings,
   unsuited,
 } from '../../compute/privacy/privacy-settings.ts'
-import { maySend } from '../../core/disclosure-categories.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { isErrno, storageError, syncDirectory } from '../../core/storage.ts'
+import { replaceFile } from '../../core/files/replace-file.ts'
+import { isErrno, storageError, syncDirectory } from '../../core/files/storage.ts'
+import { maySend } from '../../core/mesh/disclosure-categories.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { listCheckpoints } from './checkpoint.ts'
 import { ROUNDS, type RunPaths, runPaths } from './run-directory.ts'

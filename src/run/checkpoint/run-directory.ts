@@ -1,14 +1,14 @@
 import { existsSync, globSync } from 'node:fs'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { describeHolder, type FileLock, isLocked, lockHolder, tryLock } from '../../core/file-lock.ts'
-import { refuseNewer } from '../../core/refuse-newer.ts'
-import { renameFile } from '../../core/rename-file.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { makeRunFolder } from '../../core/run-folder.ts'
-import { failedTo, ignoreErrno, isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { describeHolder, type FileLock, isLocked, lockHolder, tryLock } from '../../core/files/file-lock.ts'
+import { refuseNewer } from '../../core/files/refuse-newer.ts'
+import { renameFile, replaceFile } from '../../core/files/replace-file.ts'
+import { makeRunFolder } from '../../core/files/run-folder.ts'
+import { failedTo, ignoreErrno, isErrno, makeDirectory, storageError, syncDirectory } from '../../core/files/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -261,3 +261,8 @@ export async function openDirectory(path: string, resources: AsyncDisposableStac
   resources.defer(() => directory.close())
   return directory
 }
+
+/**
+ * Appends the host's name to a default directory. When one command runs on many nodes, they often share a file system.
+ */
+export const directoryOfHost = (directory: string): string => `${directory}-${hostname()}`

@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { logCounts } from '../../core/log-counts.ts'
-import { modelVersion } from '../../core/model-version.ts'
+import { logCounts } from '../../core/events/log-counts.ts'
+import { modelVersion } from '../../core/model/model-version.ts'
 import { missedSteps } from '../migrations/checkpoint.ts'
 import { resultSchema } from '../records/event-schema.ts'
 import { savedShards } from './shard-claims.ts'

@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freeMemory } from '../../core/free-memory.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { failedTo } from '../../core/files/storage.ts'
+import { freeMemory } from '../../core/machine/free-memory.ts'
 import {
   type LongVector,
   MOST_IN_MEMORY,
@@ -9,10 +11,8 @@ import {
   readRange,
   release,
   writeRange,
-} from '../../core/long-vector.ts'
-import { sharedFloats } from '../../core/parameters.ts'
-import { rawBytes } from '../../core/raw-bytes.ts'
-import { failedTo } from '../../core/storage.ts'
+} from '../../core/vectors/long-vector.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { readAll } from '../../pretrained/huggingface/safetensors-file.ts'
 import { writeAll } from './checkpoint-file.ts'
 

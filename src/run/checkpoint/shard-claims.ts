@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { MAX_SHARDS } from '../../core/layout.ts'
+import { MAX_SHARDS } from '../../core/model/layout.ts'
 import { modelHash, namedSite, shardName } from '../records/report-schema.ts'
 
 const count = z.int().min(0)

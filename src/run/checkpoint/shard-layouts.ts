@@ -1,7 +1,7 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
-import { expertLayout, expertName } from '../../core/expert-layout.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
+import { expertLayout, expertName } from '../../core/model/shard-layout.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
 /** Returns the layout of each stage, slice or expert of a run's model; none for a model that every peer holds whole. */

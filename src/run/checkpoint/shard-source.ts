@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { Invitation } from '../access/invitation.ts'
 
 export interface WantedShards {

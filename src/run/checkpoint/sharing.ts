@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path'
 import * as z from 'zod'
+import { readStored, writeStored } from '../../core/files/stored-json.ts'
 import { answerNeeded } from '../../core/question.ts'
-import { readStored, writeStored } from '../../core/stored-json.ts'
 import { formerSharing } from '../migrations/sharing.ts'
 import { readRunSpecification, runPaths } from './run-directory.ts'
 import { currentRound, readRound } from './stored-rounds.ts'

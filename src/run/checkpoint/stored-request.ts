@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
-import { readStored, writeStored } from '../../core/stored-json.ts'
+import { readStored, writeStored } from '../../core/files/stored-json.ts'
 import { type Request, requestOf } from '../specification/request.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises'
-import { renameFile } from '../../core/rename-file.ts'
-import { storageError } from '../../core/storage.ts'
+import { renameFile } from '../../core/files/replace-file.ts'
+import { storageError } from '../../core/files/storage.ts'
 import { storeRouter } from '../model/run-router.ts'
 import { storeTokenizer } from '../model/run-tokenizer.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'

@@ -1,4 +1,4 @@
-import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/telemetry.ts'
+import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/events/telemetry.ts'
 
 /**
  * Returns an event as today's peers record it. Under `fragments`, releases up to 0.7.0 had the roles the other way

@@ -1,6 +1,6 @@
-import { placeholderContent } from '../../compute/data/own-placeholder.ts'
+import { placeholderContent } from '../../compute/data/paths/placeholders.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { isMapping } from '../../core/settings/merge.ts'
-import { sha256Of } from '../../core/sha256.ts'
 
 /**
  * How the text that a run has trained on may differ from what its files give today. Releases up to 0.5.0 read records

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { readIfPresent } from '../../core/storage.ts'
+import { readIfPresent } from '../../core/files/storage.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 import { readDataRecord } from '../own-data/data-record.ts'
 import { dataFiles } from '../specification/data-files.ts'

@@ -1,5 +1,5 @@
 // The settings of a stored run, in today's terms. Its text and id never change: see ../specification/run-id.ts.
-import { ownPlaceholder } from '../../compute/data/own-placeholder.ts'
+import { ownPlaceholder } from '../../compute/data/paths/placeholders.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import { withMaskedAllReduce } from './masked-settings.ts'
 

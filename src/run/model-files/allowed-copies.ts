@@ -1,5 +1,5 @@
 import { appendFile, readFile } from 'node:fs/promises'
-import { failedTo, isErrno, storageError } from '../../core/storage.ts'
+import { failedTo, isErrno, storageError } from '../../core/files/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 

@@ -1,5 +1,5 @@
 import { baseStages } from '../../compute/models/stages.ts'
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { indexGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'

@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
-import type { Division } from '../../core/split-layout.ts'
+import type { Division } from '../../core/model/shard-layout.ts'
 import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'

@@ -1,9 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
-import { makeDirectory, storageError } from '../../core/storage.ts'
+import { makeDirectory, storageError } from '../../core/files/storage.ts'
+import { readOptional, writeStored } from '../../core/files/stored-json.ts'
 import { checkTag } from '../../core/stored-formats.ts'
-import { readOptional, writeStored } from '../../core/stored-json.ts'
 import { type ModelFile, modelFileSettings } from '../specification/model-file-settings.ts'
 import type { ModelCache } from './model-cache.ts'
 

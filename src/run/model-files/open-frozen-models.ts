@@ -1,4 +1,4 @@
-import { formatOfModel } from '../../compute/data/text-format.ts'
+import { formatOfModel } from '../../compute/data/chat/text-format.ts'
 import type { FrozenModel, FrozenModels } from '../../compute/models/frozen-model.ts'
 import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import { openGguf } from '../../pretrained/gguf/open-gguf.ts'

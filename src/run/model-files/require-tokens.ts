@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
-import { tokenSet } from '../../compute/data/token-set.ts'
+import { parseTokenizer } from '../../compute/data/tokenizers/parse-tokenizer.ts'
+import { tokenSet } from '../../compute/data/tokenizers/tokenizer.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { ggufTokenizerJson } from '../../pretrained/gguf/gguf-tokenizer.ts'
 import { openNamedTokenizer } from '../model/run-tokenizer.ts'

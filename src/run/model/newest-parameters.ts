@@ -4,7 +4,7 @@ import type {
   ReviewedToken,
   TokenGenerator,
 } from '../../compute/generate/token-generator.ts'
-import { abortable } from '../../core/abortable.ts'
+import { abortable } from '../../core/time/deadline.ts'
 
 export interface NewestParametersComponents {
   generator: TokenGenerator

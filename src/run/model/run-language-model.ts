@@ -1,6 +1,6 @@
-import { plainChat } from '../../compute/data/chat-template.ts'
+import { plainChat } from '../../compute/data/chat/chat-template.ts'
+import { formatOfTokenizer } from '../../compute/data/chat/text-format.ts'
 import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
-import { formatOfTokenizer } from '../../compute/data/text-format.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { trainedChat } from '../adapters/trained-chat.ts'
 import type { RunSpecification } from '../specification/schema.ts'

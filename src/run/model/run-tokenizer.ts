@@ -5,12 +5,12 @@ import {
   requireTokenizerHash,
   type TokenizerConfig,
   type TokenizerFile,
-} from '../../compute/data/open-tokenizer.ts'
-import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+} from '../../compute/data/tokenizers/open-tokenizer.ts'
+import { parseTokenizer } from '../../compute/data/tokenizers/parse-tokenizer.ts'
+import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import { saveFile } from '../../core/replace-file.ts'
-import { sha256Of } from '../../core/sha256.ts'
+import { saveFile } from '../../core/files/replace-file.ts'
 import { ggufTokenizerJson } from '../../pretrained/gguf/gguf-tokenizer.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { folderTokenizer } from '../../pretrained/huggingface/folder-tokens.ts'

@@ -1,4 +1,4 @@
-import { privateCache } from '../../core/cache-directory.ts'
+import { privateCache } from '../../core/files/cache-directory.ts'
 
 /** Returns the folders in which a trainer on this machine finds its files, and caches tokenised text. */
 export function trainerFolders(): { directory: string; cache: string } {

@@ -1,6 +1,6 @@
 import type { ExpertData } from '../../compute/data/open-data.ts'
-import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
-import { shippedText } from '../../compute/data/shipped-text.ts'
+import { shippedText } from '../../compute/data/paths/placeholders.ts'
+import type { TokenizerConfig } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import type { FrozenModels } from '../../compute/models/frozen-model.ts'
 import { updateSettingsOf } from '../../compute/optim/update-settings.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs'
-import type { SkippedFile } from '../../compute/data/corpus-document.ts'
+import type { SkippedFile } from '../../compute/data/documents/corpus-document.ts'
 import type { ReadSettings } from '../../compute/data/files/data-file.ts'
 import { listSome, plural } from '../../compute/data/files/invalid-data.ts'
 import { LOST_REASONS } from '../../compute/data/files/survey-files.ts'

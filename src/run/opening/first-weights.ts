@@ -1,7 +1,7 @@
 import { createModel, hasSiteExperts, type ModelConfig } from '../../compute/models/registry.ts'
 import { tensorValues } from '../../compute/replica/named-tensors.ts'
 import type { StateVector } from '../../compute/replica/replica.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
+import type { ParameterLayout } from '../../core/model/layout.ts'
 import { differingSettings } from '../../pretrained/architectures/compare-settings.ts'
 import type { MayHoldExpert } from '../../pretrained/expert-mark.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'

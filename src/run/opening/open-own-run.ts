@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { shippedText } from '../../compute/data/shipped-text.ts'
+import { shippedText } from '../../compute/data/paths/placeholders.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import { type ModelUse, withholdsExpert } from '../checkpoint/model-audience.ts'
 import { completeReplacement } from '../checkpoint/replace-run.ts'

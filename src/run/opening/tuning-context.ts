@@ -1,6 +1,6 @@
 import { exampleSource } from '../../compute/data/examples/example-source.ts'
 import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
-import { tokenisedCorpus } from '../../compute/data/token-cache.ts'
+import { tokenisedCorpus } from '../../compute/data/tokens/token-cache.ts'
 
 /**
  * The default context of an adapter, in tokens. An example costs only its own length, so its context leaves room for

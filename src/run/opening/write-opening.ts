@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
-import { storageError } from '../../core/storage.ts'
+import { storageError } from '../../core/files/storage.ts'
 import { inheritRevocations } from '../access/run-key.ts'
 import { readHistory } from '../checkpoint/ancestors.ts'
 import { writeCheckpoint } from '../checkpoint/checkpoint.ts'

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import * as z from 'zod'
-import type { PersonalDetails } from '../../core/personal-details.ts'
-import { readOptional, writeStored } from '../../core/stored-json.ts'
+import type { PersonalDetails } from '../../core/events/personal-details.ts'
+import { readOptional, writeStored } from '../../core/files/stored-json.ts'
 
 const FILE = 'personal-details.json'
 

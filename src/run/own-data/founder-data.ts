@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { requireRealPaths } from '../../compute/data/own-placeholder.ts'
+import { requireRealPaths } from '../../compute/data/paths/placeholders.ts'
 import { listCheckpoints } from '../checkpoint/checkpoint.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
 import { runsFrom } from '../checkpoint/successor.ts'

@@ -1,8 +1,8 @@
 import { answersByKind, type DetailCount } from '../../compute/data/personal/detail-counts.ts'
 import { openRedactor } from '../../compute/data/personal/open-redactor.ts'
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
-import { detailCountText, isPersonal, placeholdersText } from '../../core/personal-details.ts'
-import { type Telemetry, warn } from '../../core/telemetry.ts'
+import { detailCountText, isPersonal, placeholdersText } from '../../core/events/personal-details.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import { readPersonalDetails, writePersonalDetails } from './details-record.ts'
 
 interface ScannedSite {

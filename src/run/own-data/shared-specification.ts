@@ -1,6 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
-import { type DataContent, ownPlaceholder } from '../../compute/data/own-placeholder.ts'
-import { shippedText } from '../../compute/data/shipped-text.ts'
+import { type DataContent, ownPlaceholder, shippedText } from '../../compute/data/paths/placeholders.ts'
 import { findTextFiles } from '../../compute/data/text-input.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'

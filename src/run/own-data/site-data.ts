@@ -1,7 +1,7 @@
 import type { ReadSettings } from '../../compute/data/files/data-file.ts'
 import { ANSWER_KEYS } from '../../compute/data/files/read-settings.ts'
 import { mergeFields } from '../../compute/data/files/record-schema.ts'
-import { placeholderContent } from '../../compute/data/own-placeholder.ts'
+import { placeholderContent } from '../../compute/data/paths/placeholders.ts'
 import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 

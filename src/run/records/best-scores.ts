@@ -1,4 +1,4 @@
-import type { BestScore, ReportedSite } from '../../core/run-report.ts'
+import type { BestScore, ReportedSite } from '../../core/events/run-report.ts'
 
 /** A loss is clearly higher than the lowest if it exceeds that by both shares: of the lowest loss, and of the fall to it. */
 const CLEARLY = { ofLoss: 0.1, ofFall: 0.05 }

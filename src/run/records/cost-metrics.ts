@@ -1,5 +1,5 @@
 import { Counter, Gauge, Registry } from 'prom-client'
-import type { Cost } from '../../core/telemetry.ts'
+import type { Cost } from '../../core/events/telemetry.ts'
 
 type Labels = Readonly<Record<string, string>>
 

@@ -1,4 +1,4 @@
-import type { Cost, CostEvent, EnergySource } from '../../core/telemetry.ts'
+import type { Cost, CostEvent, EnergySource } from '../../core/events/telemetry.ts'
 
 /** What cost events add up to, of one peer or of several. */
 export interface CostTotals {

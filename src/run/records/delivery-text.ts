@@ -1,6 +1,6 @@
-import type { Delivery, SiteDelivery } from '../../core/delivery.ts'
-import { linkRemedy } from '../../core/link-limit.ts'
-import { median } from '../../core/median.ts'
+import type { Delivery, SiteDelivery } from '../../core/events/delivery.ts'
+import { median } from '../../core/math/median.ts'
+import { linkRemedy } from '../../core/mesh/link-limit.ts'
 import { namesText } from './result-text.ts'
 
 /**

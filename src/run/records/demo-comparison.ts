@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { z } from 'zod'
-import { readOptional, writeStored } from '../../core/stored-json.ts'
+import { readOptional, writeStored } from '../../core/files/stored-json.ts'
 
 const FILE = 'demo-comparison.json'
 

@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { PEER_NAME } from '../../core/peer-name.ts'
-import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/telemetry.ts'
+import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/events/telemetry.ts'
+import { PEER_NAME } from '../../core/mesh/peer-name.ts'
 import {
   deliverySchema,
   incidentSchema,

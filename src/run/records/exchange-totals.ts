@@ -1,5 +1,5 @@
-import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/exchange-counts.ts'
-import type { ExchangeEvent } from '../../core/telemetry.ts'
+import { addOutcome, type ExchangeCounts, noExchanges } from '../../core/events/exchange-counts.ts'
+import type { ExchangeEvent } from '../../core/events/telemetry.ts'
 import { countOf } from './merge-events.ts'
 import { countStaleness, noStaleness, type StalenessCounts } from './staleness-counts.ts'
 

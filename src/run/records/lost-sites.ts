@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path'
-import type { MissingSite } from '../../core/telemetry.ts'
+import type { MissingSite } from '../../core/events/telemetry.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import { openReportStore } from './report-files.ts'
 import { isLost } from './result-text.ts'

@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
-import { freeMemory, memoryLimit } from '../../core/free-memory.ts'
-import type { Telemetry } from '../../core/telemetry.ts'
+import type { Telemetry } from '../../core/events/telemetry.ts'
+import { freeMemory, memoryLimit } from '../../core/machine/free-memory.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /** Milliseconds between two samples. */
 const EVERY_MS = 5000

@@ -1,4 +1,4 @@
-import type { Recorded } from '../../core/telemetry.ts'
+import type { Recorded } from '../../core/events/telemetry.ts'
 
 const SUBJECT = [
   'by',

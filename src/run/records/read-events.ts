@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs'
-import { storageError } from '../../core/storage.ts'
+import type { Recorded } from '../../core/events/telemetry.ts'
+import { storageError } from '../../core/files/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
-import type { Recorded } from '../../core/telemetry.ts'
 import { migrateEvent } from '../migrations/events.ts'
 import { recordedSchema } from './event-schema.ts'
 

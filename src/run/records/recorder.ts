@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import type { Recorded, Telemetry } from '../../core/telemetry.ts'
+import type { Recorded, Telemetry } from '../../core/events/telemetry.ts'
+import type { Clock } from '../../core/time/clock.ts'
 
 /** Where recorded events go: the event log, a progress view, a summary. Must return at once and never throw. */
 export interface RecordSink {

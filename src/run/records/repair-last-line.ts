@@ -1,6 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises'
+import { ignoreErrno } from '../../core/files/storage.ts'
 import { parseJson } from '../../core/parse-json.ts'
-import { ignoreErrno } from '../../core/storage.ts'
 
 const CHUNK = 64 * 1024
 const NEWLINE = 0x0a

@@ -1,5 +1,12 @@
-import type { ReportedSite, RunReport, Score } from '../../core/run-report.ts'
-import { areMany, highOutliers, histogramOf, histogramText, QUARTILE_TITLES, quartilesOf } from '../../core/spread.ts'
+import type { ReportedSite, RunReport, Score } from '../../core/events/run-report.ts'
+import {
+  areMany,
+  highOutliers,
+  histogramOf,
+  histogramText,
+  QUARTILE_TITLES,
+  quartilesOf,
+} from '../../core/mesh/spread.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import {
   decimal,

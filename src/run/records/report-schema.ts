@@ -1,9 +1,8 @@
 import * as z from 'zod'
-import type { SiteDelivery } from '../../core/delivery.ts'
-import { MAX_SHARDS } from '../../core/layout.ts'
-import type { RunReport } from '../../core/run-report.ts'
-import { INCIDENTS } from '../../core/run-report.ts'
-import { MOST_AWAITED, type Wait } from '../../core/wait.ts'
+import type { SiteDelivery } from '../../core/events/delivery.ts'
+import { INCIDENTS, type RunReport } from '../../core/events/run-report.ts'
+import { MOST_AWAITED, type Wait } from '../../core/events/wait.ts'
+import { MAX_SHARDS } from '../../core/model/layout.ts'
 
 export const MOST_METRICS = 8
 export const MOST_POINTS = 64

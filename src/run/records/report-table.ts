@@ -5,8 +5,8 @@ import {
   type ReportedSite,
   type RunReport,
   type Score,
-} from '../../core/run-report.ts'
-import { areMany } from '../../core/spread.ts'
+} from '../../core/events/run-report.ts'
+import { areMany } from '../../core/mesh/spread.ts'
 import { clearlyLowerLoss, isFinalMoreAccurate, isLuckyStart } from './best-scores.ts'
 import { lateText, limitText, shareText, slowLinkText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'

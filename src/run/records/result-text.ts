@@ -1,5 +1,5 @@
-import type { ShardResult } from '../../core/run-report.ts'
-import type { MissingSite, NamedSite, RunResult } from '../../core/telemetry.ts'
+import type { ShardResult } from '../../core/events/run-report.ts'
+import type { MissingSite, NamedSite, RunResult } from '../../core/events/telemetry.ts'
 
 const MOST_NAMED = 8
 

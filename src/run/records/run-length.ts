@@ -1,4 +1,4 @@
-import { splitIndexOf } from '../../core/split-layout.ts'
+import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import type { PeerSummary } from './summary.ts'
 
 /**

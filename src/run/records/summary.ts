@@ -1,5 +1,4 @@
-import type { SiteDelivery } from '../../core/delivery.ts'
-import { isExpert } from '../../core/expert-layout.ts'
+import type { SiteDelivery } from '../../core/events/delivery.ts'
 import {
   ALL_PEERS,
   type CallsEvent,
@@ -17,8 +16,9 @@ import {
   type StateEvent,
   type StepEvent,
   type WarningEvent,
-} from '../../core/telemetry.ts'
-import type { Wait } from '../../core/wait.ts'
+} from '../../core/events/telemetry.ts'
+import type { Wait } from '../../core/events/wait.ts'
+import { isExpert } from '../../core/model/shard-layout.ts'
 import { addCost, type CostTotals, noCost } from './cost-totals.ts'
 import { addToCurve, type Curve, emptyCurve } from './curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from './exchange-totals.ts'

@@ -1,5 +1,5 @@
 import { sum } from 'd3-array'
-import { type ExchangeCounts, sumExchanges } from '../../core/exchange-counts.ts'
+import { type ExchangeCounts, sumExchanges } from '../../core/events/exchange-counts.ts'
 import { mergeStaleness, type StalenessQuantiles, stalenessQuantiles } from './staleness-counts.ts'
 import { type PeerSummary, tokensPerSecond } from './summary.ts'
 

@@ -1,5 +1,4 @@
-import { placeholderContent } from '../../compute/data/own-placeholder.ts'
-import { shippedText } from '../../compute/data/shipped-text.ts'
+import { placeholderContent, shippedText } from '../../compute/data/paths/placeholders.ts'
 import type { RunSpecification } from './schema.ts'
 
 /** Returns the files that a run trains on; none where it trains on text that every peer has. */

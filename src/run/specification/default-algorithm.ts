@@ -1,5 +1,5 @@
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
-import { createAverager } from '../../exchange/averaging/registry.ts'
+import { createAverager } from '../../exchange/algorithms/registry.ts'
 import { expectedScope } from './heartbeat-scope.ts'
 import { hasFrozenA, PRIVATE_TIMEOUT } from './private-defaults.ts'
 import { runFeatures } from './run-features.ts'

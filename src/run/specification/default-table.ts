@@ -1,5 +1,5 @@
 // Every default that depends on another setting or on a fact stands in the table below. Constant ones stand beside their settings.
-import { CORPUS_PARTITIONS } from '../../compute/data/peer-partition.ts'
+import { CORPUS_PARTITIONS } from '../../compute/data/partitions/peer-partition.ts'
 import { defaultCopyShare, SHARED_UNITS } from '../../compute/models/expert-settings.ts'
 import { hasSiteExperts, mixtureOf, transformerOf } from '../../compute/models/registry.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'

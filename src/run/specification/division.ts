@@ -1,4 +1,4 @@
-import type { Division } from '../../core/split-layout.ts'
+import type { Division } from '../../core/model/shard-layout.ts'
 import type { RunSpecification } from './schema.ts'
 
 /** Returns how a run's model is split into stages or slices; undefined if each peer has all of it, or experts. */

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { locateModule, verifyModule } from '../../compute/models/load-module.ts'
-import { expandHome } from '../../core/expand-home.ts'
+import { expandHome } from '../../core/files/home-directory.ts'
 import type { RunSpecification } from './schema.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import { expertName } from '../../core/expert-layout.ts'
+import { expertName } from '../../core/model/shard-layout.ts'
 
 /** What a user says to host every expert. */
 export const ALL_EXPERTS = 'all'

@@ -1,6 +1,6 @@
 import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { MOST_AUTHORS } from '../../core/model-version.ts'
+import { MOST_AUTHORS } from '../../core/model/model-version.ts'
 import { MOST_SITES } from '../records/report-schema.ts'
 import { paceOf } from './sites.ts'
 

@@ -1,7 +1,7 @@
 import { basename, resolve } from 'node:path'
 import { verifyModule } from '../../compute/models/load-module.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { expandHome } from '../../core/expand-home.ts'
+import { expandHome } from '../../core/files/home-directory.ts'
 import type { RunSpecification } from './schema.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { FORMAT_VERSIONS } from '../../core/stored-formats.ts'
 import type { RunSpecification } from './schema.ts'
 import { withoutChoices } from './unset-keys.ts'

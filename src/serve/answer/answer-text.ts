@@ -1,4 +1,4 @@
-import type { TokenDecoder } from '../../compute/data/tokenizer.ts'
+import type { TokenDecoder } from '../../compute/data/tokenizers/tokenizer.ts'
 import type { GeneratedToken } from '../../compute/generate/token-generator.ts'
 import { longestBeginning } from './longest-beginning.ts'
 

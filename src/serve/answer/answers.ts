@@ -1,7 +1,7 @@
 import type { GenerationInit } from '../../compute/generate/token-generator.ts'
 import type { ConstrainedDecoding } from '../../compute/grammar/constrained-decoding.ts'
-import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { type AnswerTokenizer, withoutPersonalData } from '../escalation/escalation.ts'
 import type { Origin } from '../escalation/origin.ts'
 import { type AnsweringModel, WrittenAnswer, type WrittenToken } from '../escalation/written-answer.ts'

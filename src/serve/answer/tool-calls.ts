@@ -1,4 +1,4 @@
-import { callHead } from '../../compute/data/tool-syntax.ts'
+import { callHead } from '../../compute/data/chat/tool-syntax.ts'
 import type { CallConstraint } from '../../compute/grammar/constraint.ts'
 import { longestBeginning } from './longest-beginning.ts'
 

@@ -1,5 +1,5 @@
 import type { PersonalData } from '../../compute/data/personal/personal-data.ts'
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
 import type { LargerModels } from '../../compute/generate/larger-models.ts'
 import { Placeholders } from '../redaction/placeholders.ts'
 import { RedactedModels } from '../redaction/redacted-models.ts'

@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http'
 import { Counter, Gauge, Histogram, Registry, Summary } from 'prom-client'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { costMetrics } from '../../run/records/cost-metrics.ts'
 import { costOf } from '../../run/records/cost-totals.ts'

@@ -1,4 +1,4 @@
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
 import type { PlacedToken } from '../answer/answer-text.ts'
 import type { AnswerEvent } from '../answer/answers.ts'
 import { ToolCallParser } from '../answer/tool-calls.ts'

@@ -1,4 +1,4 @@
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
 import type { TokenProbability } from '../../compute/generate/token-generator.ts'
 import type { CallDelta } from '../answer/tool-calls.ts'
 import { type AnswerFormat, finite, tokenBytes, tokenText } from './answer-format.ts'

@@ -5,10 +5,10 @@ import {
   type TemplateMessage,
   type Tool,
   type ToolCall,
-} from '../../compute/data/chat-template.ts'
+} from '../../compute/data/chat/chat-template.ts'
+import { renderChat } from '../../compute/data/chat/tool-chat.ts'
+import { parseAsWritten } from '../../compute/data/chat/written-numbers.ts'
 import { toolOf } from '../../compute/data/files/record-tools.ts'
-import { renderChat } from '../../compute/data/tool-chat.ts'
-import { parseAsWritten } from '../../compute/data/written-numbers.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import type { ServedModels } from '../served-model.ts'
 import { chatConstraint, formatFields, toolFields } from './constraint-fields.ts'

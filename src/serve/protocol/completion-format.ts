@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
 import { type AnswerFormat, finite, tokenBytes, tokenText } from './answer-format.ts'
 
 /** The responses of `/v1/completions`. */

@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import type { ChatTemplate, Tool } from '../../compute/data/chat-template.ts'
-import { callSyntaxOf } from '../../compute/data/tool-chat.ts'
+import type { ChatTemplate, Tool } from '../../compute/data/chat/chat-template.ts'
+import { callSyntaxOf } from '../../compute/data/chat/tool-chat.ts'
 import type { CallConstraint, Constraint, GivenSchema } from '../../compute/grammar/constraint.ts'
 import { requireShallow } from './fields.ts'
 import { invalidField } from './refusal.ts'

@@ -1,5 +1,5 @@
-import { abortable } from '../../core/abortable.ts'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import { Turns } from './turns.ts'
 
 export interface FairQueueInit {

@@ -1,5 +1,5 @@
 import type { Finding } from '../../compute/data/personal/finding.ts'
-import type { TokenDecoder, Tokenizer } from '../../compute/data/tokenizer.ts'
+import type { TokenDecoder, Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
 import { longestBeginning } from '../answer/longest-beginning.ts'
 
 /**

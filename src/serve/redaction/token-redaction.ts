@@ -1,7 +1,6 @@
 import type { Finding } from '../../compute/data/personal/finding.ts'
 import type { PersonalData } from '../../compute/data/personal/personal-data.ts'
-import { tokenOffsets } from '../../compute/data/token-offsets.ts'
-import type { Tokenizer } from '../../compute/data/tokenizer.ts'
+import { type Tokenizer, tokenOffsets } from '../../compute/data/tokenizers/tokenizer.ts'
 import type { Placeholders } from './placeholders.ts'
 
 /** A sequence without personal data. */

@@ -1,4 +1,4 @@
-import { systemClock } from '../../core/clock.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import { type AnswerEvent, type AnswerMeter, answers } from '../../serve/answer/answers.ts'
 import { chatQuestion } from '../../serve/protocol/chat-request.ts'
 import { completionQuestion } from '../../serve/protocol/completion-request.ts'

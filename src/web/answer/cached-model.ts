@@ -1,6 +1,6 @@
+import { startSha256 } from '../../core/bytes/sha256.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { freeMemory } from '../../core/free-memory.ts'
-import { startSha256 } from '../../core/sha256.ts'
+import { freeMemory } from '../../core/machine/free-memory.ts'
 import type { OfferedFile, OfferedModel } from '../api/offered-model.ts'
 import { fittingFile } from './fitting-file.ts'
 

@@ -1,6 +1,6 @@
-import { plainChat } from '../../compute/data/chat-template.ts'
+import { plainChat } from '../../compute/data/chat/chat-template.ts'
 import { errorToData } from '../../core/errors.ts'
-import { runThread, type ThreadPort } from '../../core/thread.ts'
+import { runThread, type ThreadPort } from '../../core/threads/thread.ts'
 import { byName, type ServedModel } from '../../serve/served-model.ts'
 import type { AskModel, ModelOnDevice, OpeningModel, OpenModel } from '../api/answer-protocol.ts'
 import { answer } from './answer.ts'

@@ -1,4 +1,4 @@
-import { textTokenizer } from '../../compute/data/open-tokenizer.ts'
+import { textTokenizer } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import { transformerOf } from '../../compute/models/registry.ts'
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
 import { joinerNeeds } from '../../peer/starting/joining/needs.ts'

@@ -1,5 +1,5 @@
-import { lowerMedian } from '../../core/median.ts'
-import type { Telemetry, TelemetryEvent } from '../../core/telemetry.ts'
+import type { Telemetry, TelemetryEvent } from '../../core/events/telemetry.ts'
+import { lowerMedian } from '../../core/math/median.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { ProgressMeter } from '../../peer/progress/progress-meter.ts'

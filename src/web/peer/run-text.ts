@@ -1,6 +1,6 @@
-import { startsOf } from '../../compute/data/corpus.ts'
+import { startsOf } from '../../compute/data/documents/corpus.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { sha256Of } from '../../core/sha256.ts'
 import type { SharedText } from '../api/shared-text.ts'
 
 /** Milliseconds in which the server must answer, and bytes a millisecond below which a download is given up. */

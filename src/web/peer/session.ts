@@ -1,6 +1,6 @@
-import { systemClock } from '../../core/clock.ts'
 import { errorToData, MurmurError } from '../../core/errors.ts'
-import type { StateEvent, TelemetryEvent } from '../../core/telemetry.ts'
+import type { StateEvent, TelemetryEvent } from '../../core/events/telemetry.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import type { JoinSettings, PageMessage, PeerMessage, PeerState } from '../api/page-protocol.ts'
 import type { SharedText } from '../api/shared-text.ts'

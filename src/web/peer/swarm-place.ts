@@ -1,5 +1,5 @@
-import { systemClock } from '../../core/clock.ts'
 import type { MurmurError } from '../../core/errors.ts'
+import { systemClock } from '../../core/time/clock.ts'
 import { RunAccess } from '../../network/access/run-access.ts'
 import type { Transport } from '../../network/transport.ts'
 import { type FoundRun, findRun } from '../../peer/connection/find-run.ts'

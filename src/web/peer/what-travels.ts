@@ -1,4 +1,4 @@
-import { CATEGORIES, type Category, type CategoryName } from '../../core/disclosure-categories.ts'
+import { CATEGORIES, type Category, type CategoryName } from '../../core/mesh/disclosure-categories.ts'
 import type { Travel } from '../api/page-protocol.ts'
 
 /**

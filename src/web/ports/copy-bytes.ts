@@ -1,4 +1,4 @@
-// In browsers, this file replaces core/copy-bytes.ts: see `browser` in package.json.
+// In browsers, this file replaces core/bytes/copy-bytes.ts: see `browser` in package.json.
 
 export function copyBytes(target: Uint8Array, at: number, source: Uint8Array): void {
   target.set(source, at)

@@ -1,4 +1,4 @@
-import type { CorpusDocument } from '../../compute/data/corpus-document.ts'
+import type { CorpusDocument } from '../../compute/data/documents/corpus-document.ts'
 
 /** The synchronous file reader of workers, whose types TypeScript cannot load beside those of a page. */
 declare const FileReaderSync: new () => { readAsArrayBuffer(blob: Blob): ArrayBuffer }

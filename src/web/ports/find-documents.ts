@@ -1,6 +1,6 @@
-// In browsers, this file replaces compute/data/find-documents.ts: see `browser` in package.json.
+// In browsers, this file replaces compute/data/paths/find-documents.ts: see `browser` in package.json.
 
-import type { CorpusDocument } from '../../compute/data/corpus-document.ts'
+import type { CorpusDocument } from '../../compute/data/documents/corpus-document.ts'
 import { MurmurError } from '../../core/errors.ts'
 
 export function findDocuments(paths: readonly string[]): CorpusDocument[] {

@@ -1,4 +1,4 @@
-// In browsers, this file replaces compute/data/idx.ts and compute/data/images/read-image-folders.ts: see `browser` in
+// In browsers, this file replaces compute/data/images/idx.ts and compute/data/images/read-image-folders.ts: see `browser` in
 // package.json.
 
 import { MurmurError } from '../../core/errors.ts'

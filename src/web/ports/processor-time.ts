@@ -1,6 +1,6 @@
-// In browsers, this file replaces core/processor-time.ts: see `browser` in package.json.
+// In browsers, this file replaces core/machine/processor-time.ts: see `browser` in package.json.
 
-import type { ProcessorTime } from '../../core/processor-time.ts'
+import type { ProcessorTime } from '../../core/machine/processor-time.ts'
 import { encryptionMs } from './timed-encryption.ts'
 
 /**

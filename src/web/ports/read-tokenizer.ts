@@ -1,6 +1,6 @@
-// In browsers, this file replaces compute/data/read-tokenizer.ts: see `browser` in package.json.
+// In browsers, this file replaces compute/data/tokenizers/read-tokenizer.ts: see `browser` in package.json.
 
-import { invalidTokenizer } from '../../compute/data/parse-tokenizer.ts'
+import { invalidTokenizer } from '../../compute/data/tokenizers/parse-tokenizer.ts'
 
 export const tokenizerPath = (file: string): string => file
 

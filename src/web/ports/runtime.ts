@@ -5,7 +5,7 @@ import type { TracedBackend } from '../../compute/engine/engine.ts'
 import { COPY_BARRIER } from '../../compute/engine/run-in-place.ts'
 import type { NativeSession, NativeSessionInit, Runtime } from '../../compute/engine/runtime.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { nextTurn } from '../../core/next-turn.ts'
+import { nextTurn } from '../../core/time/next-turn.ts'
 import { runtimeBinary } from '../network/runtime-binary.ts'
 
 export type { NativeSession, NativeSessionInit, Runtime }

@@ -1,8 +1,8 @@
-// In browsers, this file replaces core/sha256.ts: see `browser` in package.json.
+// In browsers, this file replaces core/bytes/sha256.ts: see `browser` in package.json.
 
 import { sha256 as noble } from '@noble/hashes/sha2.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
-import type { Sha256 } from '../../core/sha256.ts'
+import type { Sha256 } from '../../core/bytes/sha256.ts'
 
 export function startSha256(): Sha256 {
   const hash = noble.create()

@@ -1,4 +1,4 @@
-import type { Thread, ThreadEnd, ThreadPort } from '../../core/thread.ts'
+import type { Thread, ThreadEnd, ThreadPort } from '../../core/threads/thread.ts'
 
 export type { Thread, ThreadEnd, ThreadPort }
 

@@ -1,6 +1,6 @@
-import type { TokenCacheInit } from '../../compute/data/token-cache.ts'
-import type { TokenisedCorpus, TokenNotes } from '../../compute/data/token-sequence.ts'
-import { type TokenSource, type TokenWriter, tokenise } from '../../compute/data/tokenise.ts'
+import type { TokenCacheInit } from '../../compute/data/tokens/token-cache.ts'
+import type { TokenisedCorpus, TokenNotes } from '../../compute/data/tokens/token-sequence.ts'
+import { type TokenSource, type TokenWriter, tokenise } from '../../compute/data/tokens/tokenise.ts'
 
 export type { TokenCacheInit }
 

@@ -1,4 +1,4 @@
-import { startSha256 } from '../../core/sha256.ts'
+import { startSha256 } from '../../core/bytes/sha256.ts'
 import type { Routes } from '../../http/http-server.ts'
 import type { PageFiles } from '../../http/page-files.ts'
 import type { CachedFiles } from '../api/cached-files.ts'

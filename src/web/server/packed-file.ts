@@ -1,6 +1,6 @@
 import { promisify } from 'node:util'
 import * as zlib from 'node:zlib'
-import { sha256Of } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/bytes/sha256.ts'
 
 export type Encoding = 'identity' | 'gzip' | 'br'
 

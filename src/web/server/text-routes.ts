@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs'
 import { Readable } from 'node:stream'
 import type { Context } from 'hono'
-import { startSha256 } from '../../core/sha256.ts'
+import { startSha256 } from '../../core/bytes/sha256.ts'
 import { errorBody, type Routes } from '../../http/http-server.ts'
 import type { SharedText } from '../api/shared-text.ts'
 

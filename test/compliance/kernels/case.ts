@@ -1,5 +1,5 @@
 import type * as tf from '@tensorflow/tfjs-core'
-import type { Random } from '../../../src/core/random.ts'
+import type { Random } from '../../../src/core/math/random.ts'
 
 export interface TensorData {
   shape: readonly number[]

@@ -1,4 +1,4 @@
-import type { Random } from '../../../src/core/random.ts'
+import type { Random } from '../../../src/core/math/random.ts'
 import type { KernelCase } from './case.ts'
 import { convolutions } from './convolution.ts'
 import { binaries, unaries } from './elementwise.ts'

@@ -1,5 +1,5 @@
 import * as tf from '@tensorflow/tfjs-core'
-import type { Random } from '../../../src/core/random.ts'
+import type { Random } from '../../../src/core/math/random.ts'
 import { between, type KernelCase, normals, type Tensors, uniforms } from './case.ts'
 
 type Loss = (labels: tf.Tensor, predictions: tf.Tensor, weights: tf.Tensor, reduction: tf.Reduction) => tf.Tensor

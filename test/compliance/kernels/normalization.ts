@@ -1,5 +1,5 @@
 import * as tf from '@tensorflow/tfjs-core'
-import type { Random } from '../../../src/core/random.ts'
+import type { Random } from '../../../src/core/math/random.ts'
 import { between, type KernelCase, normals, uniforms } from './case.ts'
 
 export function normalization(r: Random): KernelCase[] {

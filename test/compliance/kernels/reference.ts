@@ -7,7 +7,7 @@ import { untracedKernels } from '../../../src/compute/engine/kernels/untraced.ts
 import { lower } from '../../../src/compute/engine/onnx/lower.ts'
 import { registerGradients } from '../../../src/compute/engine/tfjs-gradients.ts'
 import { trace } from '../../../src/compute/engine/trace.ts'
-import { random } from '../../../src/core/random.ts'
+import { random } from '../../../src/core/math/random.ts'
 import { asCompute, specsOf } from './compute.ts'
 import { generators } from './generators.ts'
 

@@ -3,7 +3,7 @@ import { clipping } from '../../../src/compute/optim/clip.ts'
 import { createOptimizer } from '../../../src/compute/optim/registry.ts'
 import { createSchedule } from '../../../src/compute/optim/schedule.ts'
 import type { PooledTrainerInit, TrainerPool } from '../../../src/compute/trainer/trainer-pool.ts'
-import { ALONE } from '../../../src/core/step-scaling.ts'
+import { ALONE } from '../../../src/core/model/step-scaling.ts'
 import type { ExternalTrainer } from '../../../src/peer/external/external-trainer.ts'
 import { STEPS } from './tasks.ts'
 

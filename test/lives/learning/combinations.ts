@@ -2,7 +2,7 @@
 import { ALGORITHM_NAMES, traitsOf } from '../../../src/core/combinations/algorithms.ts'
 import { conflictsOf } from '../../../src/core/combinations/conflicts.ts'
 import type { Feature, Features } from '../../../src/core/combinations/features.ts'
-import { random } from '../../../src/core/random.ts'
+import { random } from '../../../src/core/math/random.ts'
 
 const DIMENSIONS = {
   // `none` promises no common model, and `module` is the user's own code.

@@ -1,7 +1,7 @@
 // The promise to a site: the final model has learned what only that site knows, or the result names the site.
 import { ShardTrainers } from '../../../src/compute/trainer/shard-trainers.ts'
 import { traitsOf } from '../../../src/core/combinations/algorithms.ts'
-import { expertName, trainedShards } from '../../../src/core/expert-layout.ts'
+import { expertName, trainedShards } from '../../../src/core/model/shard-layout.ts'
 import { outlived } from '../../../src/experiment/simulation/abortable-clock.ts'
 import { timedGraph } from '../../../src/experiment/simulation/timed-graph.ts'
 import { externalSpecification } from '../../../src/peer/external/external-specification.ts'

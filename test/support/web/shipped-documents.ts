@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
-import { findDocuments } from '../../../src/compute/data/find-documents.ts'
-import { shippedText } from '../../../src/compute/data/shipped-text.ts'
+import { findDocuments } from '../../../src/compute/data/paths/find-documents.ts'
+import { shippedText } from '../../../src/compute/data/paths/placeholders.ts'
 import type { PageDocument } from './trainer-page.ts'
 
 /** The text that ships with murmur, for a page. */

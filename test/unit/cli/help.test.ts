@@ -1,7 +1,7 @@
 import test from 'ava'
 import { type Command, CommanderError } from 'commander'
-import { Output } from '../../../src/cli/output.ts'
 import { createProgram } from '../../../src/cli/program.ts'
+import { Output } from '../../../src/cli/terminal/output.ts'
 
 const output = new Output({ stdout: process.stdout, stderr: process.stderr, env: {} })
 

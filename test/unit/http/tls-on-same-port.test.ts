@@ -4,7 +4,7 @@ import { get as getSecurely } from 'node:https'
 import { connect } from 'node:net'
 import test from 'ava'
 import { Hono } from 'hono'
-import { systemClock } from '../../../src/core/clock.ts'
+import { systemClock } from '../../../src/core/time/clock.ts'
 import { HttpServer, type Routes } from '../../../src/http/http-server.ts'
 import { selfSigned } from '../../../src/web/server/certificate.ts'
 

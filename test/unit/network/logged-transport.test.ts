@@ -2,8 +2,8 @@
 
 import { format } from 'node:util'
 import test from 'ava'
-import { systemClock } from '../../../src/core/clock.ts'
 import { discard, openDebugLog } from '../../../src/core/debug-log.ts'
+import { systemClock } from '../../../src/core/time/clock.ts'
 import { withDebugLog } from '../../../src/network/logged-transport.ts'
 import { statusTopic } from '../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../src/network/memory.ts'

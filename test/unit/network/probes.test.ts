@@ -1,5 +1,5 @@
 import test from 'ava'
-import { Reputation } from '../../../src/core/reputation.ts'
+import { Reputation } from '../../../src/core/mesh/reputation.ts'
 import { Probes } from '../../../src/network/probes.ts'
 import type { Transport } from '../../../src/network/transport.ts'
 import { virtualClock } from '../../support/virtual-clock.ts'

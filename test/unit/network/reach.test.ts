@@ -1,5 +1,5 @@
 import test from 'ava'
-import { noteReach } from '../../../src/cli/reach-note.ts'
+import { noteReach } from '../../../src/cli/results/reach-note.ts'
 import { type Interfaces, interfaceRank, isHostOnly, outwardAddresses } from '../../../src/network/interfaces.ts'
 import { reachOf } from '../../../src/network/reach.ts'
 import { ownInvitations } from '../../../src/peer/connection/own-invitations.ts'

@@ -1,7 +1,7 @@
 import test from 'ava'
 import type { Trainer } from '../../../src/compute/trainer/trainer.ts'
-import type { Shard } from '../../../src/core/layout.ts'
-import { consensusDistance } from '../../../src/core/vector.ts'
+import type { Shard } from '../../../src/core/model/layout.ts'
+import { consensusDistance } from '../../../src/core/vectors/vector.ts'
 import { SwarmInProcess, tinySpecification } from '../../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../../support/tiny-text.ts'
 

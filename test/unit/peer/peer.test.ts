@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { Trainer } from '../../../src/compute/trainer/trainer.ts'
 import { MurmurError } from '../../../src/core/errors.ts'
-import { consensusDistance } from '../../../src/core/vector.ts'
+import { consensusDistance } from '../../../src/core/vectors/vector.ts'
 import { type PeerUnderTest, SwarmInProcess, tinySpecification } from '../../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../../support/tiny-text.ts'
 

@@ -1,6 +1,6 @@
 import test, { type ExecutionContext } from 'ava'
 import type OpenAI from 'openai'
-import { jinjaChat } from '../../../src/compute/data/jinja-chat.ts'
+import { jinjaChat } from '../../../src/compute/data/chat/jinja-chat.ts'
 import { openGenerator } from '../../../src/compute/decoder/open-generator.ts'
 import { Generation } from '../../../src/compute/generate/generation.ts'
 import type { LargerModels } from '../../../src/compute/generate/larger-models.ts'

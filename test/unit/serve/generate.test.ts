@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import test from 'ava'
-import { plainChat } from '../../../src/compute/data/chat-template.ts'
+import { plainChat } from '../../../src/compute/data/chat/chat-template.ts'
 import { type GenerateInit, generate, openModel, parseSpecification, trainAlone } from '../../../src/index.ts'
 import { folderToGguf } from '../../../src/pretrained/gguf/folder-to-gguf.ts'
 import { filesIn, MockHub, REPOSITORY } from '../../support/mock-hub.ts'

@@ -1,6 +1,6 @@
 import test, { type ExecutionContext } from 'ava'
-import { systemClock } from '../../../src/core/clock.ts'
-import { silentTelemetry } from '../../../src/core/telemetry.ts'
+import { silentTelemetry } from '../../../src/core/events/telemetry.ts'
+import { systemClock } from '../../../src/core/time/clock.ts'
 import { AVERAGE_PROTOCOL } from '../../../src/exchange/pairing/protocol.ts'
 import { SPARSE_PROTOCOL } from '../../../src/exchange/sparse/protocol.ts'
 import { deriveTransport } from '../../../src/network/derived-transport.ts'

@@ -1,4 +1,4 @@
-import type { TokenizerJson } from '../tokenizer-json.ts'
+import type { TokenizerJson } from '../tokenizers/tokenizer-json.ts'
 import { afterSpaces, beforeSpaces, escaped, WORD_CHARACTERS } from './characters.ts'
 import { asUnicode16 } from './unicode-versions.ts'
 

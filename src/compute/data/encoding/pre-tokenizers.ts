@@ -1,4 +1,4 @@
-import { byteAlphabet } from '../byte-alphabet.ts'
+import { byteAlphabet } from '../tokenizers/tokenizer-json.ts'
 import { escaped, WORD_CHARACTERS } from './characters.ts'
 import { compilePattern, type Pattern } from './pattern.ts'
 import { gpt2Words, type SplitBehavior, type SplitRule, splitText } from './split-text.ts'

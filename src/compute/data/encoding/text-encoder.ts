@@ -1,5 +1,5 @@
-import type { TokenizerJson } from '../tokenizer-json.ts'
-import { cachingWords } from '../word-cache.ts'
+import type { TokenizerJson } from '../tokenizers/tokenizer-json.ts'
+import { cachingWords } from '../tokenizers/word-cache.ts'
 import { type EncodePiece, withAddedTokens } from './added-tokens.ts'
 import { type NormalizerJson, normalizer } from './normalizers.ts'
 import { type PreTokenizerJson, preTokenizer } from './pre-tokenizers.ts'

@@ -1,4 +1,4 @@
-import type { Tokenizer } from '../tokenizer.ts'
+import type { Tokenizer } from '../tokenizers/tokenizer.ts'
 import type { Example } from './encode-conversation.ts'
 
 /**

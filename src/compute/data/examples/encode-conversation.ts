@@ -1,9 +1,9 @@
-import { type ChatOptions, type ChatTemplate, plainChat } from '../chat-template.ts'
+import { type ChatOptions, type ChatTemplate, plainChat } from '../chat/chat-template.ts'
+import { plainTemplate } from '../chat/own-templates.ts'
+import type { TextFormat } from '../chat/text-format.ts'
+import { messageText, renderChat } from '../chat/tool-chat.ts'
 import type { Turn } from '../files/record-content.ts'
-import { plainTemplate } from '../own-templates.ts'
-import type { TextFormat } from '../text-format.ts'
-import type { Tokenizer } from '../tokenizer.ts'
-import { messageText, renderChat } from '../tool-chat.ts'
+import type { Tokenizer } from '../tokenizers/tokenizer.ts'
 import { withReasoning } from './reasoning.ts'
 
 export interface Example {
@@ -47,7 +47,7 @@ export class ConversationEncoder {
   static async open(tokenizer: Tokenizer, format: TextFormat): Promise<ConversationEncoder> {
     const isPlain = format.begins.length + format.ends.length === 0
     if (!format.template && isPlain) return new ConversationEncoder(tokenizer, plainChat, format)
-    const { jinjaChat } = await import('../jinja-chat.ts')
+    const { jinjaChat } = await import('../chat/jinja-chat.ts')
     const { jinja, ...tokens } = format.template ?? { jinja: plainTemplate(tokenizer, format) }
     return new ConversationEncoder(tokenizer, jinjaChat(jinja, tokens), { ...format, begins: [] })
   }

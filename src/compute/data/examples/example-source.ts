@@ -1,18 +1,36 @@
 import { MurmurError } from '../../../core/errors.ts'
-import { runWithin } from '../../../core/run-within.ts'
-import { HARMONY } from '../end-tokens.ts'
+import { runWithin } from '../../../core/time/run-within.ts'
+import { HARMONY, type TextFormat, templateMarks } from '../chat/text-format.ts'
 import type { DataFile } from '../files/data-file.ts'
-import { invalidData } from '../files/invalid-data.ts'
+import { describePlace, invalidData } from '../files/invalid-data.ts'
 import { type Turn, withSystem } from '../files/record-content.ts'
-import { templateMarks } from '../template-marks.ts'
-import type { TextFormat } from '../text-format.ts'
 import type { TextInput } from '../text-input.ts'
-import type { Omission } from '../token-sequence.ts'
-import type { TokenSink, TokenSource } from '../tokenise.ts'
-import { AnswerTally } from './answer-tally.ts'
+import type { Omission } from '../tokens/token-sequence.ts'
+import type { TokenSink, TokenSource } from '../tokens/tokenise.ts'
 import { ConversationEncoder, type Example } from './encode-conversation.ts'
 import { PromptTally } from './prompt-tally.ts'
 import { type Conversation, contentHash, readExamples } from './read-examples.ts'
+
+/** More or longer answers than these are no labels. */
+const MOST = { answers: 1000, characters: 100 }
+
+/** Finds the classes of which no example fits the context. */
+export class AnswerTally {
+  /** For each last answer: how many examples have it, whether any fits, and where the first is. */
+  #answers: Map<string, { count: number; fits: boolean; first: string }> | undefined = new Map()
+
+  add({ turns, place }: Conversation, fits: boolean): void {
+    const answer = turns.at(-1)!.content
+    if (answer.length > MOST.characters || this.#answers?.size === MOST.answers) this.#answers = undefined
+    const seen = this.#answers?.get(answer) ?? { count: 0, fits, first: describePlace(place) }
+    this.#answers?.set(answer, { ...seen, count: seen.count + 1, fits: seen.fits || fits })
+  }
+
+  /** The place of each lost class's first example. An answer that occurs once is no class. */
+  get lost(): string[] {
+    return [...(this.#answers?.values() ?? [])].filter(({ count, fits }) => !fits && count > 1).map(each => each.first)
+  }
+}
 
 /** Limits on a group of examples that share one deadline, since setting one takes longer than rendering an example. */
 const GROUP = { examples: 256, characters: 100_000, ms: 5000 }

@@ -1,4 +1,4 @@
-import { withNumbers } from '../written-numbers.ts'
+import { withNumbers } from '../chat/written-numbers.ts'
 import type { Conversation } from './read-examples.ts'
 import { hasReasoning } from './reasoning.ts'
 import type { FoundPrompt } from './site-prompt.ts'

@@ -1,6 +1,7 @@
+import { sha256Of } from '../../../core/bytes/sha256.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
-import { sha256Of } from '../../../core/sha256.ts'
-import type { ChatOptions, Tool } from '../chat-template.ts'
+import type { ChatOptions, Tool } from '../chat/chat-template.ts'
+import { withNumbers } from '../chat/written-numbers.ts'
 import { type DataFile, type DataRecord, type ReadSettings, readRecords } from '../files/data-file.ts'
 import { ambiguousData, fieldFlag, invalidData, listSome, type Place } from '../files/invalid-data.ts'
 import { booleanOf, conversationOf, isMessage, offeredTools, parsedCell, type Turn } from '../files/record-content.ts'
@@ -11,7 +12,6 @@ import { verdictOf, wordOf } from '../files/row-marks.ts'
 import { isBookkeeping } from '../files/unread-columns.ts'
 import { openRedactor } from '../personal/open-redactor.ts'
 import type { Detail } from '../personal/redactor.ts'
-import { withNumbers } from '../written-numbers.ts'
 
 /** An example before any template is applied. */
 export interface Conversation extends Pick<ChatOptions, 'variables'>, Pick<DataRecord, 'doubt'> {

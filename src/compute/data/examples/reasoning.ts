@@ -1,4 +1,4 @@
-import type { TemplateMessage } from '../chat-template.ts'
+import type { TemplateMessage } from '../chat/chat-template.ts'
 
 const [OPEN, CLOSE] = ['<think>', '</think>']
 

@@ -1,7 +1,7 @@
 import { pipeline } from 'node:stream'
 import { createGunzip, createZstdDecompress } from 'node:zlib'
 import { MurmurError } from '../../../core/errors.ts'
-import type { Corpus } from '../corpus.ts'
+import type { Corpus } from '../documents/corpus.ts'
 import { type ByteRange, filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { invalidData } from './invalid-data.ts'
 

@@ -1,4 +1,4 @@
-import type { Corpus } from '../corpus.ts'
+import type { Corpus } from '../documents/corpus.ts'
 
 export const PIECE_BYTES = 64 * 1024
 

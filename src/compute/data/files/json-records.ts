@@ -1,6 +1,6 @@
 import type { MurmurError } from '../../../core/errors.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
-import { parseAsWritten } from '../written-numbers.ts'
+import { parseAsWritten } from '../chat/written-numbers.ts'
 import { AS_RECORDS, invalidData, type Place } from './invalid-data.ts'
 import { withoutNaN } from './python-json.ts'
 import {

@@ -1,7 +1,7 @@
 import { brotliDecompressSync, gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { type AsyncBuffer, type Compressors, parquetMetadataAsync, parquetReadObjects, parquetSchema } from 'hyparquet'
 import { MurmurError } from '../../../core/errors.ts'
-import type { Corpus } from '../corpus.ts'
+import type { Corpus } from '../documents/corpus.ts'
 import { invalidData } from './invalid-data.ts'
 import { asWritten, classNames, exactParsers, withUnscaledDecimals } from './parquet-values.ts'
 import type { RawRecord } from './raw-record.ts'

@@ -1,6 +1,6 @@
 import type { FileMetaData, ParquetParsers, SchemaElement, SchemaTree } from 'hyparquet'
 import { isMapping } from '../../../core/settings/merge.ts'
-import { parseAsWritten, writtenNumber } from '../written-numbers.ts'
+import { parseAsWritten, writtenNumber } from '../chat/written-numbers.ts'
 
 const NANOS = { MILLIS: 1_000_000n, MICROS: 1000n, NANOS: 1n }
 const SECOND = 1_000_000_000n

@@ -1,6 +1,6 @@
 import { isMapping } from '../../../core/settings/merge.ts'
-import type { TemplateMessage, Tool, ToolCall } from '../chat-template.ts'
-import { parseAsWritten } from '../written-numbers.ts'
+import type { TemplateMessage, Tool, ToolCall } from '../chat/chat-template.ts'
+import { parseAsWritten } from '../chat/written-numbers.ts'
 import { invalidData, type Place } from './invalid-data.ts'
 import { vertexTool } from './vertex-records.ts'
 

@@ -1,4 +1,4 @@
-import { withNumbers } from '../written-numbers.ts'
+import { withNumbers } from '../chat/written-numbers.ts'
 import { invalidData } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
 import { columnsRead, findColumn, type RecordSchema } from './record-schema.ts'

@@ -1,4 +1,4 @@
-import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
+import type { CorpusDocument, SkippedFile } from '../documents/corpus-document.ts'
 import type { DataFile } from './data-file.ts'
 import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
 import type { RecordSchema } from './record-schema.ts'

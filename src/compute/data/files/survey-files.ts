@@ -1,5 +1,5 @@
 import { MurmurError } from '../../../core/errors.ts'
-import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
+import type { CorpusDocument, SkippedFile } from '../documents/corpus-document.ts'
 import {
   type DataFile,
   fieldNames,

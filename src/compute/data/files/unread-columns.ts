@@ -1,4 +1,4 @@
-import { withNumbers } from '../written-numbers.ts'
+import { withNumbers } from '../chat/written-numbers.ts'
 import { columnsRead, normalised, type RecordSchema } from './record-schema.ts'
 
 // What the name of a column says about it, where a format does not read it.

@@ -1,5 +1,5 @@
 import { isMapping } from '../../../core/settings/merge.ts'
-import { parseAsWritten } from '../written-numbers.ts'
+import { parseAsWritten } from '../chat/written-numbers.ts'
 import { invalidData, listSome, type Place } from './invalid-data.ts'
 
 // Google's layout for tuning Gemini on Vertex AI, translated into OpenAI's. Each key may be in camel case or in snake case.

@@ -1,4 +1,4 @@
-import type { Corpus } from '../corpus.ts'
+import type { Corpus } from '../documents/corpus.ts'
 import { MAX_HEADER_LINE, requireDistinct } from './csv-records.ts'
 import { invalidData, plural } from './invalid-data.ts'
 import type { NamedColumns, RawRecord, Recognises } from './raw-record.ts'

@@ -1,9 +1,9 @@
 import { inflateRawSync } from 'node:zlib'
 import { convertBinary, type Workbook } from '@borgar/xlsx-convert'
 import { format, getFormatInfo } from 'numfmt'
+import { sha256Of } from '../../../core/bytes/sha256.ts'
 import { MurmurError, messageOf } from '../../../core/errors.ts'
-import { sha256Of } from '../../../core/sha256.ts'
-import type { Corpus } from '../corpus.ts'
+import type { Corpus } from '../documents/corpus.ts'
 import { invalidData } from './invalid-data.ts'
 import { respelled } from './xlsx-spelling.ts'
 

@@ -1,13 +1,13 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { isErrorCode, MurmurError } from '../../../core/errors.ts'
-import { expandHome } from '../../../core/expand-home.ts'
-import { nextTurn } from '../../../core/next-turn.ts'
-import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
+import { expandHome } from '../../../core/files/home-directory.ts'
+import { nextTurn } from '../../../core/time/next-turn.ts'
+import type { CorpusDocument, SkippedFile } from '../documents/corpus-document.ts'
 import { invalidData, listSome } from '../files/invalid-data.ts'
 import { skipWarnings } from '../files/survey-files.ts'
-import { findDocuments } from '../find-documents.ts'
-import type { TokeniseInit } from '../tokenise.ts'
+import { findDocuments } from '../paths/find-documents.ts'
+import type { TokeniseInit } from '../tokens/tokenise.ts'
 import { type ImageHeader, imageHeader, UnusableImage } from './image-header.ts'
 
 export interface ImageFiles {

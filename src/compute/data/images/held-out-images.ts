@@ -1,6 +1,6 @@
 // A user's own validation or test set of images, beside the images that are trained on.
 import { invalidData, listSome, plural } from '../files/invalid-data.ts'
-import type { LabelledImages } from '../image-batches.ts'
+import type { LabelledImages } from './image-batches.ts'
 
 /**
  * Puts a validation set before the training images. An image that both have is not trained on.

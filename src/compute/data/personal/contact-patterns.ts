@@ -1,4 +1,4 @@
-import type { DetailKind } from '../../../core/personal-details.ts'
+import type { DetailKind } from '../../../core/events/personal-details.ts'
 import { ESCAPE, type Finder, type Finding, IN_WORD, matchesOf } from './finding.ts'
 import { type DigitRun, isQuantity } from './quantities.ts'
 import { cardsIn, digitsOf, hasIssuer, isIban, isPhone, leadingIban } from './valid-numbers.ts'

@@ -1,10 +1,9 @@
-import { isPersonal } from '../../../core/personal-details.ts'
+import { isPersonal } from '../../../core/events/personal-details.ts'
+import { readDocuments } from '../documents/read-documents.ts'
 import { encoderOf } from '../examples/example-source.ts'
 import { type Conversation, readExamples } from '../examples/read-examples.ts'
-import { readDocuments } from '../read-documents.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
-import { tokenOffsets } from '../token-offsets.ts'
-import type { Tokenizer } from '../tokenizer.ts'
+import { type Tokenizer, tokenOffsets } from '../tokenizers/tokenizer.ts'
 import type { Detail } from './redactor.ts'
 
 /**

@@ -1,5 +1,5 @@
-import type { Random } from '../../../core/random.ts'
-import type { Tokenizer } from '../tokenizer.ts'
+import type { Random } from '../../../core/math/random.ts'
+import type { Tokenizer } from '../tokenizers/tokenizer.ts'
 import { assignEvenly, balance } from './even-clusters.ts'
 import { BYTES_PER_EXPERT, forEachPair, PAIRS, PREFIX } from './router.ts'
 

@@ -1,7 +1,7 @@
-import type { Random } from '../../../core/random.ts'
+import type { Random } from '../../../core/math/random.ts'
 import type { Batch } from '../../engine/engine.ts'
 import type { BatchSource } from '../batches.ts'
-import { type CorpusPortion, emptyBatch, type TextBatchShape, Windows } from '../text-batches.ts'
+import { type CorpusPortion, emptyBatch, type TextBatchShape, Windows } from '../documents/text-batches.ts'
 import { toBatch } from './routed-batch.ts'
 import type { Router } from './router.ts'
 

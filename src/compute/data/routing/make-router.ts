@@ -1,10 +1,10 @@
 import { requireCombinable } from '../../../core/combinations/conflicts.ts'
-import { random } from '../../../core/random.ts'
-import { splitDocuments } from '../document-data.ts'
+import { random } from '../../../core/math/random.ts'
+import { splitDocuments } from '../documents/document-data.ts'
+import { evenTextBatches } from '../documents/text-batches.ts'
 import type { OpenDataInit } from '../open-data.ts'
-import { evenTextBatches } from '../text-batches.ts'
 import { openText, type TextConfig } from '../text-data.ts'
-import type { Tokenizer } from '../tokenizer.ts'
+import type { Tokenizer } from '../tokenizers/tokenizer.ts'
 import { clusterText, learnCluster } from './cluster-text.ts'
 
 /** Sequences from which a router is made: at 64 experts still 64 for each. */

@@ -1,5 +1,5 @@
-import { sha256Of } from '../../../core/sha256.ts'
-import type { Tokenizer } from '../tokenizer.ts'
+import { sha256Of } from '../../../core/bytes/sha256.ts'
+import type { Tokenizer } from '../tokenizers/tokenizer.ts'
 
 /** Most experts of a model: limits the size of a router, which every joiner fetches. */
 export const MOST_EXPERTS = 64

@@ -1,11 +1,11 @@
 import { type Scalar, type Tensor, tensor, tidy } from '@tensorflow/tfjs-core'
 import { MurmurError } from '../../../core/errors.ts'
-import type { ParameterLayout } from '../../../core/layout.ts'
-import { withMathRandom } from '../../../core/math-random.ts'
-import { random } from '../../../core/random.ts'
+import { random, withMathRandom } from '../../../core/math/random.ts'
+import type { ParameterLayout } from '../../../core/model/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../../models/model.ts'
 import type { ModelMemory } from '../../models/model-memory.ts'
 import { onBackend } from '../active-backend.ts'
+import { zeroBatch } from '../batches.ts'
 import {
   type Batch,
   type EagerBackend,
@@ -22,7 +22,6 @@ import type { Measurement } from '../measurement.ts'
 import { missingKernel } from '../missing-kernel.ts'
 import { Orthogonalizers } from '../orthogonalize.ts'
 import { registerGradients } from '../tfjs-gradients.ts'
-import { zeroBatch } from '../zero-batch.ts'
 import { withoutDropout } from './dropout.ts'
 import { type LoadedBackend, loadBackend } from './load-backend.ts'
 

@@ -6,8 +6,8 @@ import {
   unregisterKernel,
 } from '@tensorflow/tfjs-core'
 import { MurmurError } from '../../../core/errors.ts'
-import { addGpuProcess, gpuProcesses } from '../../../core/gpu-processes.ts'
-import { setNativeEnvironment } from '../../../core/native-environment.ts'
+import { addGpuProcess, gpuProcesses } from '../../../core/machine/gpu-processes.ts'
+import { setNativeEnvironment } from '../../../core/machine/native-environment.ts'
 import { withLegacyUtil } from './legacy-util.ts'
 import { tensorflowPackages } from './packages.ts'
 

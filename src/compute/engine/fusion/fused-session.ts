@@ -1,4 +1,4 @@
-import { nextTurn } from '../../../core/next-turn.ts'
+import { nextTurn } from '../../../core/time/next-turn.ts'
 import type { Graph } from '../graph.ts'
 import { allOrNone, type BindableSession, type Bindings, releaseAll } from '../session.ts'
 import { compileLoops } from './compile-loops.ts'

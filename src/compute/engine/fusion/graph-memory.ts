@@ -1,5 +1,5 @@
-import { copyBytes } from '../../../core/copy-bytes.ts'
-import { rawBytes } from '../../../core/raw-bytes.ts'
+import { copyBytes } from '../../../core/bytes/copy-bytes.ts'
+import { rawBytes } from '../../../core/bytes/raw-bytes.ts'
 import { type ConstantData, type Graph, graphInputs, isGiven, owner, sizeOf, type Value } from '../graph.ts'
 import { requireSize } from '../host-tensor.ts'
 import { type Bindings, type Elements, requireInputs } from '../session.ts'

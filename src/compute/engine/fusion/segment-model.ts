@@ -1,6 +1,6 @@
 import type { Tensor } from 'onnxruntime-node'
 import type { Binding } from 'onnxruntime-node/dist/binding.js'
-import { sha256Of } from '../../../core/sha256.ts'
+import { sha256Of } from '../../../core/bytes/sha256.ts'
 import { GraphBuilder } from '../builder.ts'
 import type { ConstantData, Graph, Node, Value } from '../graph.ts'
 import { Leases } from '../leases.ts'

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../core/errors.ts'
-import { startThread, type ThreadEnd } from '../../../core/thread.ts'
-import { type CalledThread, ThreadCalls } from '../../../core/thread-calls.ts'
+import { startThread, type ThreadEnd } from '../../../core/threads/thread.ts'
+import { type CalledThread, ThreadCalls } from '../../../core/threads/thread-calls.ts'
 import type { Graph } from '../graph.ts'
 import type { Bindings, Session, SessionInit } from '../session.ts'
 

@@ -1,5 +1,5 @@
-import { runThread } from '../../../core/thread.ts'
-import { type CallPort, ThreadCalls } from '../../../core/thread-calls.ts'
+import { runThread } from '../../../core/threads/thread.ts'
+import { type CallPort, ThreadCalls } from '../../../core/threads/thread-calls.ts'
 import { openSession } from '../open-session.ts'
 import type { Session } from '../session.ts'
 import type { SessionCalls } from './thread-session.ts'

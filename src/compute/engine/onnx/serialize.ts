@@ -1,4 +1,4 @@
-import { rawBytes } from '../../../core/raw-bytes.ts'
+import { rawBytes } from '../../../core/bytes/raw-bytes.ts'
 import { type ConstantData, type DataType, type Graph, graphInputs, type Node, sizeOf, type Value } from '../graph.ts'
 import { allElements, typedArray } from '../typed-array.ts'
 import { anchoredValues } from './anchors.ts'

@@ -1,4 +1,4 @@
-import { random } from '../../../core/random.ts'
+import { random } from '../../../core/math/random.ts'
 import type { GraphBuilder } from '../builder.ts'
 import { type Graph, type Node, sizeOf, type Value } from '../graph.ts'
 import { rewrite } from './rewrite.ts'

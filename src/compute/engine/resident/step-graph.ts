@@ -11,7 +11,7 @@ import {
   type Tensor,
   zerosLike,
 } from '@tensorflow/tfjs-core'
-import type { ParameterLayout } from '../../../core/layout.ts'
+import type { ParameterLayout } from '../../../core/model/layout.ts'
 import type { Model, NamedTensors } from '../../models/model.ts'
 import { decays } from '../../optim/decay.ts'
 import type { UpdateSettings } from '../../optim/update-settings.ts'

@@ -1,5 +1,5 @@
 import * as tf from '@tensorflow/tfjs-core'
-import type { ParameterLayout } from '../../../core/layout.ts'
+import type { ParameterLayout } from '../../../core/model/layout.ts'
 import type { NamedTensors } from '../../models/model.ts'
 import { adamwCorrections, type Moments } from '../../optim/adamw.ts'
 import type { Optimizer } from '../../optim/optimizer.ts'

@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../../core/layout.ts'
+import type { ParameterLayout } from '../../../core/model/layout.ts'
 import { GraphBuilder } from '../builder.ts'
 import type { Graph, Value } from '../graph.ts'
 import type { Bindings } from '../session.ts'

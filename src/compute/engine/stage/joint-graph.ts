@@ -1,5 +1,5 @@
 import { type Tensor, valueAndGrads } from '@tensorflow/tfjs-core'
-import type { ParameterLayout } from '../../../core/layout.ts'
+import type { ParameterLayout } from '../../../core/model/layout.ts'
 import type { InputSpec, NamedTensors } from '../../models/model.ts'
 import type { Graph } from '../graph.ts'
 import { batchInput, batchOf, gradientName, parameterInputs, parametersOf } from '../signature.ts'

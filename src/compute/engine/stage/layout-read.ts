@@ -1,4 +1,4 @@
-import type { ParameterLayout } from '../../../core/layout.ts'
+import type { ParameterLayout } from '../../../core/model/layout.ts'
 import type { ModelPart } from '../../models/model.ts'
 
 /** Returns the layout with only the tensors that the given parts of the model read. Their offsets are unchanged. */

@@ -1,4 +1,4 @@
-import type { Arena } from '../../../core/arena.ts'
+import type { Arena } from '../../../core/vectors/arena.ts'
 import type { Stage } from '../../models/stages.ts'
 import type { TracedBackend, TrainingMemory } from '../engine.ts'
 import { type Graph, sizeOf } from '../graph.ts'

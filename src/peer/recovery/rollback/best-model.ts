@@ -1,4 +1,4 @@
-import { MOST_AUTHORS } from '../../../core/model-version.ts'
+import { MOST_AUTHORS } from '../../../core/model/model-version.ts'
 import { isClearlyHigher } from '../../../run/records/best-scores.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 

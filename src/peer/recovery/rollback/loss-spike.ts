@@ -1,4 +1,4 @@
-import { median } from '../../../core/median.ts'
+import { median } from '../../../core/math/median.ts'
 
 /**
  * Numbers of steps. `recent`: in the median that ignores single bad batches. `least`: before the usual loss is known.

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/clock.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import { MOST_PAUSE_MS } from './candidate-protocol.ts'
 
 /** Scoring candidates may take this share of a site's time, plus these milliseconds in advance. */

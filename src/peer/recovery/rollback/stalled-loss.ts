@@ -1,4 +1,4 @@
-import { median } from '../../../core/median.ts'
+import { median } from '../../../core/math/median.ts'
 import { ProgressMeter } from '../../progress/progress-meter.ts'
 
 /** A high loss is `times` the others', and at least `excess` nats above it: docs/internals/thresholds.md. */

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../../core/protocols.ts'
+import { declareProtocol } from '../../../core/mesh/protocols.ts'
 import { int8 } from '../../../exchange/compression/int8.ts'
 import { signs } from '../../../exchange/compression/signs.ts'
 import { refused } from '../../../exchange/exactly-once/offer.ts'

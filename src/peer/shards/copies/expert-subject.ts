@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { isExpert } from '../../../core/expert-layout.ts'
-import type { ParameterLayout, Shard } from '../../../core/layout.ts'
+import type { ParameterLayout, Shard } from '../../../core/model/layout.ts'
+import { isExpert } from '../../../core/model/shard-layout.ts'
 import { shardDigest } from '../../transfer/state-protocol.ts'
 
 /** The fields by which a message names an expert. */

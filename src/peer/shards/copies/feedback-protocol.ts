@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { declareProtocol } from '../../../core/protocols.ts'
+import { declareProtocol } from '../../../core/mesh/protocols.ts'
 import { signs } from '../../../exchange/compression/signs.ts'
 import { ready, refused } from '../../../exchange/exactly-once/offer.ts'
 import { messages } from '../../../network/messages.ts'

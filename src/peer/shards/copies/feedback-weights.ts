@@ -1,4 +1,4 @@
-import { remember } from '../../../core/remember.ts'
+import { remember } from '../../../core/math/remember.ts'
 import type { PeerId } from '../../../network/transport.ts'
 
 /** The most steps for which one message counts. It gives a single direction, which holds only so far. */

@@ -1,6 +1,6 @@
-import type { Clock } from '../../../core/clock.ts'
-import { randomId } from '../../../core/random-id.ts'
-import { addScaled } from '../../../core/vector.ts'
+import { randomId } from '../../../core/math/random.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import { addScaled } from '../../../core/vectors/vector.ts'
 import { changeEncoding, MOST_CHANGES, type Published, type Version } from './copy-protocol.ts'
 
 /**

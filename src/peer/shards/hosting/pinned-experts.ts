@@ -1,5 +1,5 @@
 import { discard } from '../../../core/debug-log.ts'
-import { warn } from '../../../core/telemetry.ts'
+import { warn } from '../../../core/events/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { Hosting } from '../../member/hosting.ts'

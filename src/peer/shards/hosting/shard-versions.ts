@@ -1,5 +1,5 @@
-import { isExpert } from '../../../core/expert-layout.ts'
-import type { ParameterLayout } from '../../../core/layout.ts'
+import type { ParameterLayout } from '../../../core/model/layout.ts'
+import { isExpert } from '../../../core/model/shard-layout.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
 import { isEstablished, type Status } from '../../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'

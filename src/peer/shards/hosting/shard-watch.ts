@@ -1,5 +1,5 @@
-import { isExpert } from '../../../core/expert-layout.ts'
-import { warn } from '../../../core/telemetry.ts'
+import { warn } from '../../../core/events/telemetry.ts'
+import { isExpert } from '../../../core/model/shard-layout.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 import { heirsOf } from '../../transfer/hand-over.ts'
 import type { SplitComponents } from './split-components.ts'

@@ -1,4 +1,4 @@
-import type { ShardResult } from '../../../core/run-report.ts'
+import type { ShardResult } from '../../../core/events/run-report.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { shardLayouts } from '../../../run/checkpoint/shard-layouts.ts'

@@ -1,6 +1,7 @@
-import { sumExchanges } from '../../../core/exchange-counts.ts'
-import { isExpert } from '../../../core/expert-layout.ts'
-import { type ReusedVectors, reusedVectors } from '../../../core/reused-vectors.ts'
+import { sumExchanges } from '../../../core/events/exchange-counts.ts'
+import { isExpert } from '../../../core/model/shard-layout.ts'
+import { type ReusedVectors, reusedVectors } from '../../../core/vectors/reused-vectors.ts'
+import { pairwiseGossip } from '../../../exchange/algorithms/pairwise-gossip.ts'
 import type {
   Averager,
   AveragerComponents,
@@ -8,7 +9,6 @@ import type {
   AveragingCounters,
   ExchangeOutcome,
 } from '../../../exchange/averager.ts'
-import { pairwiseGossip } from '../../../exchange/averaging/pairwise-gossip.ts'
 
 /**
  * Lets an algorithm whose members must all train the same parameters average a model with routed experts. It sees only

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../core/errors.ts'
-import { layoutShards, trainedShards } from '../../../core/expert-layout.ts'
-import { warn } from '../../../core/telemetry.ts'
+import { warn } from '../../../core/events/telemetry.ts'
+import { layoutShards, trainedShards } from '../../../core/model/shard-layout.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { MISSED_STEPS } from '../../../run/checkpoint/shard-claims.ts'

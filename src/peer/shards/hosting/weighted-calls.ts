@@ -1,7 +1,6 @@
-import { sharedFloats } from '../../../core/parameters.ts'
-import type { SliceLink } from '../../../core/slice-host.ts'
-import type { StageHost, StageLink } from '../../../core/stage-host.ts'
-import { blend } from '../../../core/vector.ts'
+import type { SliceLink, StageHost, StageLink } from '../../../core/model/shard-host.ts'
+import { sharedFloats } from '../../../core/vectors/parameters.ts'
+import { blend } from '../../../core/vectors/vector.ts'
 
 // Later stages and slices add up the gradients of all sites. So a site multiplies each gradient that it sends by its
 // weight, and divides the one that comes back by it: its own stage or slice is weighed when that is averaged.

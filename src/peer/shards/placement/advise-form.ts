@@ -2,7 +2,7 @@ import { sum } from 'd3-array'
 import prettyBytes from 'pretty-bytes'
 import { trainingBytes } from '../../../compute/trainer/memory-limit.ts'
 import type { Trainer } from '../../../compute/trainer/trainer.ts'
-import { type Telemetry, type TelemetryEvent, warn } from '../../../core/telemetry.ts'
+import { type Telemetry, type TelemetryEvent, warn } from '../../../core/events/telemetry.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
 interface AdviceComponents {

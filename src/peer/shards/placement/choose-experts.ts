@@ -1,6 +1,6 @@
-import type { Clock } from '../../../core/clock.ts'
 import { MurmurError } from '../../../core/errors.ts'
-import { random } from '../../../core/random.ts'
+import { random } from '../../../core/math/random.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import { StatusObserver } from '../../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'

@@ -1,5 +1,5 @@
-import { type ConcernsEvent, type Telemetry, warn } from '../../../core/telemetry.ts'
-import type { WarningReason } from '../../../core/warnings.ts'
+import { type ConcernsEvent, type Telemetry, warn } from '../../../core/events/telemetry.ts'
+import type { WarningReason } from '../../../core/events/warnings.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { CONCERNS, type Concern } from '../../member/vitals.ts'
 import type { Roster, Site } from '../roster.ts'

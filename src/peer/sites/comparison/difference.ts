@@ -1,4 +1,4 @@
-import { median } from '../../../core/median.ts'
+import { median } from '../../../core/math/median.ts'
 import { type Difference, MEASURES, type Reading } from '../../member/vitals.ts'
 
 /** Lets a ratio of exactly the tolerance count despite rounding: 0.03 / 0.003 is just below 10. */

@@ -1,4 +1,4 @@
-import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
 import { namesText } from '../../../run/records/result-text.ts'
 import type { Fingerprint } from '../../member/vitals.ts'
 import type { Roster, Site } from '../roster.ts'

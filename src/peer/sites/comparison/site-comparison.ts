@@ -1,6 +1,6 @@
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
-import type { Clock } from '../../../core/clock.ts'
-import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { DEFAULT_TOLERANCE } from '../../../run/specification/sites.ts'
 import type { Disclosure } from '../../disclosure/disclosure.ts'

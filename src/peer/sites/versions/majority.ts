@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/clock.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import type { Roster, Site } from '../roster.ts'
 import type { ModelVersionTracker } from './model-version-tracker.ts'
 

@@ -1,6 +1,6 @@
-import { systemClock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
 import { MurmurError } from '../../../core/errors.ts'
+import { systemClock } from '../../../core/time/clock.ts'
+import { withDeadline } from '../../../core/time/deadline.ts'
 import { StatusObserver } from '../../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { Invitation } from '../../../run/access/invitation.ts'

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { expectedFields, type Fields } from '../../../compute/data/files/record-schema.ts'
 import { requireFields } from '../../../compute/data/files/survey-files.ts'
-import { placeholderContent } from '../../../compute/data/own-placeholder.ts'
+import { placeholderContent } from '../../../compute/data/paths/placeholders.ts'
 import { findTrainingFiles } from '../../../compute/data/text-input.ts'
 import { externalModelError } from '../../../compute/models/external.ts'
 import { verifyModule } from '../../../compute/models/load-module.ts'

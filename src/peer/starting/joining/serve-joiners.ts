@@ -1,5 +1,5 @@
-import { systemClock } from '../../../core/clock.ts'
-import { random } from '../../../core/random.ts'
+import { random } from '../../../core/math/random.ts'
+import { systemClock } from '../../../core/time/clock.ts'
 import { statusTopic } from '../../../network/membership/membership.ts'
 import type { Transport } from '../../../network/transport.ts'
 import { canonicalSpecification, runId } from '../../../run/specification/run-id.ts'

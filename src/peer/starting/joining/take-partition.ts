@@ -1,7 +1,7 @@
-import type { Clock } from '../../../core/clock.ts'
 import { discard } from '../../../core/debug-log.ts'
-import { random } from '../../../core/random.ts'
-import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
+import { random } from '../../../core/math/random.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { type Claim, PartitionClaims } from './partition-claims.ts'
 

@@ -1,4 +1,4 @@
-import { isLoraTensor } from '../../../core/layout.ts'
+import { isLoraTensor } from '../../../core/model/layout.ts'
 import type { LoopModel } from '../../../run/opening/complete-specification.ts'
 import { withPinnedModel } from '../../external/founded-model.ts'
 import type { RunPeerInit } from './run-role.ts'

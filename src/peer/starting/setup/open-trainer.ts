@@ -1,10 +1,9 @@
 import type { Trainer } from '../../../compute/trainer/trainer.ts'
 import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
 import { workerTrainer } from '../../../compute/trainer/worker-trainer.ts'
-import { systemClock } from '../../../core/clock.ts'
-import { isExpert, trainedShards } from '../../../core/expert-layout.ts'
-import { splitIndexOf } from '../../../core/split-layout.ts'
-import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
+import { isExpert, splitIndexOf, trainedShards } from '../../../core/model/shard-layout.ts'
+import { systemClock } from '../../../core/time/clock.ts'
 import { tokenisingReport } from './tokenising-report.ts'
 
 /**

@@ -1,6 +1,8 @@
+import type { PrivacyOptions } from '../../../compute/privacy/privacy-settings.ts'
 import { createOwnRouter } from '../../../compute/trainer/open-run.ts'
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
-import type { Telemetry } from '../../../core/telemetry.ts'
+import type { Telemetry } from '../../../core/events/telemetry.ts'
+import { answerNeeded } from '../../../core/question.ts'
 import { versionNear } from '../../../run/checkpoint/checkpoint.ts'
 import { storeFormerShards } from '../../../run/checkpoint/collected-shards.ts'
 import { spentInEarlierRounds } from '../../../run/checkpoint/privacy-file.ts'
@@ -12,12 +14,26 @@ import type { ExternalTrainer } from '../../external/external-trainer.ts'
 import { openExternal, serveAdapterList } from '../../external/open-external.ts'
 import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 import { openRunModels } from '../../transfer/models/run-models.ts'
-import { confirmNoise } from './confirm-noise.ts'
 import { restoreExpert } from './first-expert.ts'
 import { loadWeights, resume } from './first-state.ts'
 import { openTrainer } from './open-trainer.ts'
 import { claimPartition } from './run-partition.ts'
 import type { RunPeerInit, RunRole } from './run-role.ts'
+
+/**
+ * Asks before a site begins to spend its privacy budget on a run that will learn little: no later run gets it back.
+ * @param warning what the trainer has found wrong with the noise, if anything
+ * @throws MurmurError `ANSWER_NEEDED`
+ */
+export function confirmNoise(warning: string | undefined, privacy: PrivacyOptions | undefined): void {
+  if (!warning || privacy?.signal === 0) return
+  const settings = Object.entries({ ...privacy, signal: 0 }).filter(([, value]) => value !== undefined)
+  throw answerNeeded({
+    situation: `${warning}.`,
+    question: 'Spend the privacy budget all the same?',
+    flag: `--privacy ${settings.map(pair => pair.join('=')).join(',')}`,
+  })
+}
 
 interface StartedTrainer extends Pick<SwarmMemberInit, 'resumed'>, Pick<TrainerRole, 'experts'> {
   trainer: PeerTrainer

@@ -1,6 +1,6 @@
-import type { Tokenising } from '../../../compute/data/tokenise.ts'
-import type { Clock } from '../../../core/clock.ts'
-import type { Telemetry } from '../../../core/telemetry.ts'
+import type { Tokenising } from '../../../compute/data/tokens/tokenise.ts'
+import type { Telemetry } from '../../../core/events/telemetry.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 
 /** The milliseconds between two reports. Shorter work gets none. */
 const EVERY_MS = 1000

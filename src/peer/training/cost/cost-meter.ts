@@ -1,6 +1,6 @@
-import type { Clock } from '../../../core/clock.ts'
-import { processorTime } from '../../../core/processor-time.ts'
-import type { CostEvent, Telemetry } from '../../../core/telemetry.ts'
+import type { CostEvent, Telemetry } from '../../../core/events/telemetry.ts'
+import { processorTime } from '../../../core/machine/processor-time.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import { addCost, type CostTotals, noCost } from '../../../run/records/cost-totals.ts'
 import { type EnergyInit, EnergyMeter } from './energy-meter.ts'
 

@@ -1,6 +1,6 @@
 import { availableParallelism, cpus } from 'node:os'
-import { gpuProcesses } from '../../../core/gpu-processes.ts'
-import type { Energy } from '../../../core/telemetry.ts'
+import type { Energy } from '../../../core/events/telemetry.ts'
+import { gpuProcesses } from '../../../core/machine/gpu-processes.ts'
 import { readSystem, type System } from '../resources/read-system.ts'
 import { gpuWatts } from './nvidia-smi.ts'
 import { Rapl } from './rapl.ts'

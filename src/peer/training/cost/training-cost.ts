@@ -1,4 +1,4 @@
-import type { Telemetry } from '../../../core/telemetry.ts'
+import type { Telemetry } from '../../../core/events/telemetry.ts'
 import type { CostMeter } from './cost-meter.ts'
 
 /**

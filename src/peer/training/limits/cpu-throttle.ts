@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/clock.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 
 /**
  * The lowest share that a user may set. With less, the rests after slow steps would look like a hang to the liveness

@@ -1,5 +1,5 @@
-import { abortable } from '../../../core/abortable.ts'
-import type { Clock } from '../../../core/clock.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import { abortable } from '../../../core/time/deadline.ts'
 
 const POLL_MS = 1000
 

@@ -1,7 +1,7 @@
 import type { HeldLoop } from '../../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../../core/errors.ts'
-import { release } from '../../../core/long-vector.ts'
-import { allFinite } from '../../../core/vector.ts'
+import { release } from '../../../core/vectors/long-vector.ts'
+import { allFinite } from '../../../core/vectors/vector.ts'
 import {
   type CheckpointStore,
   pagedStore,

@@ -1,4 +1,4 @@
-import { withDeadline } from '../../../core/deadline.ts'
+import { withDeadline } from '../../../core/time/deadline.ts'
 import type { SwarmMemberComponents } from '../../member/swarm-member.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { debug } from '../../../core/debug-log.ts'
-import type { TelemetryEvent } from '../../../core/telemetry.ts'
+import type { TelemetryEvent } from '../../../core/events/telemetry.ts'
 
 /** Writes a change of state to the debug log. */
 export function logState(event: TelemetryEvent): void {

@@ -1,7 +1,6 @@
-import type { Clock } from '../../../core/clock.ts'
-import { isExpert } from '../../../core/expert-layout.ts'
-import { splitIndexOf } from '../../../core/split-layout.ts'
-import type { Telemetry } from '../../../core/telemetry.ts'
+import type { Telemetry } from '../../../core/events/telemetry.ts'
+import { isExpert, splitIndexOf } from '../../../core/model/shard-layout.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import type { Status } from '../../../network/membership/status.ts'
 
 /** The least milliseconds between two records of one peer's status. */

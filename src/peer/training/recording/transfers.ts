@@ -1,5 +1,5 @@
-import { findProtocol } from '../../../core/protocols.ts'
-import type { Telemetry } from '../../../core/telemetry.ts'
+import type { Telemetry } from '../../../core/events/telemetry.ts'
+import { findProtocol } from '../../../core/mesh/protocols.ts'
 import type { Transport } from '../../../network/transport.ts'
 import { watchStreams } from '../../../network/watch-streams.ts'
 

@@ -1,5 +1,5 @@
-import type { Incident, RunReport, SiteScores } from '../../../core/run-report.ts'
-import type { ReportEvent, RunResult } from '../../../core/telemetry.ts'
+import type { Incident, RunReport, SiteScores } from '../../../core/events/run-report.ts'
+import type { ReportEvent, RunResult } from '../../../core/events/telemetry.ts'
 import { agreedBest, clearlyLowerLoss } from '../../../run/records/best-scores.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'

@@ -11,9 +11,9 @@ import {
 import { openPartition } from '../../../compute/trainer/open-run.ts'
 import type { Trainer } from '../../../compute/trainer/trainer.ts'
 import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
-import type { Clock } from '../../../core/clock.ts'
-import { settledDeadline } from '../../../core/deadline.ts'
 import { isErrorCode } from '../../../core/errors.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import { settledDeadline } from '../../../core/time/deadline.ts'
 import { followTraining, trainedLanguageModel } from '../../../run/model/trained-language-model.ts'
 import type { JudgeAnswers } from './scorecard.ts'
 

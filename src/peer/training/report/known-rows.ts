@@ -1,5 +1,5 @@
-import { remember } from '../../../core/remember.ts'
-import type { RunReport } from '../../../core/run-report.ts'
+import type { RunReport } from '../../../core/events/run-report.ts'
+import { remember } from '../../../core/math/remember.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import { mergeReports } from './build-report.ts'

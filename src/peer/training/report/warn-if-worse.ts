@@ -1,5 +1,5 @@
-import type { RunReport, SiteScores } from '../../../core/run-report.ts'
-import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import type { RunReport, SiteScores } from '../../../core/events/run-report.ts'
+import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
 import { isClearlyHigher } from '../../../run/records/best-scores.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 

@@ -1,5 +1,5 @@
-import { median } from '../../../core/median.ts'
-import type { Recorded } from '../../../core/telemetry.ts'
+import type { Recorded } from '../../../core/events/telemetry.ts'
+import { median } from '../../../core/math/median.ts'
 import type { RecordSink } from '../../../run/records/recorder.ts'
 
 /** The number of recent steps whose median time is used. */

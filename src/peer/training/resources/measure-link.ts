@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/clock.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import { request } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
 import { MEASURED_BYTES, type MeasuredLink, RESOURCES_PROTOCOL, resourceMessages } from './resources-protocol.ts'

@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import type { Clock } from '../../../core/clock.ts'
-import { declareProtocol } from '../../../core/protocols.ts'
+import { declareProtocol } from '../../../core/mesh/protocols.ts'
+import type { Clock } from '../../../core/time/clock.ts'
 import { messages } from '../../../network/messages.ts'
 import { converse } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'

@@ -1,6 +1,6 @@
 import * as z from 'zod'
-import { burstMs } from '../../../core/progress-clock.ts'
-import { declareProtocol } from '../../../core/protocols.ts'
+import { declareProtocol } from '../../../core/mesh/protocols.ts'
+import { burstMs } from '../../../core/time/progress-clock.ts'
 import { messages } from '../../../network/messages.ts'
 
 /** The milliseconds in which an answer must come. */

@@ -1,6 +1,6 @@
-import type { Clock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
-import { streamClock } from '../../../core/progress-clock.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import { withDeadline } from '../../../core/time/deadline.ts'
+import { streamClock } from '../../../core/time/progress-clock.ts'
 import type { Channel, Transport } from '../../../network/transport.ts'
 import { Readers } from '../readers.ts'
 import {

@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises'
-import type { ReadableFile } from '../../../core/readable-file.ts'
+import type { ReadableFile } from '../../../core/files/readable-file.ts'
 import { readAll } from '../../../pretrained/huggingface/safetensors-file.ts'
 import type { ServedFile } from './serve-models.ts'
 

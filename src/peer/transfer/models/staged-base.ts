@@ -1,4 +1,4 @@
-import { sha256Of } from '../../../core/sha256.ts'
+import { sha256Of } from '../../../core/bytes/sha256.ts'
 import { indexGguf, readIndex, shardPath } from '../../../pretrained/gguf/gguf-file.ts'
 import { type GgufShard, HEADER_SHARD, shardBytes, shardIn } from '../../../pretrained/gguf/gguf-shards.ts'
 import { invalidModel } from '../../../pretrained/invalid-model.ts'

@@ -2,8 +2,8 @@ import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync }
 import { dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import test from 'ava'
-import type { DataReport } from '../../../../src/cli/data/data-report.ts'
 import { Redactor } from '../../../../src/compute/data/personal/redactor.ts'
+import type { DataReport } from '../../../../src/tasks/data/data-report.ts'
 import { fileWith, folderWith, inputs, jsonl } from '../../../support/data-files.ts'
 import { murmurInProcess } from '../../../support/murmur-in-process.ts'
 

@@ -2,7 +2,7 @@ import test from 'ava'
 import { blockFormats } from '../../../../src/compute/weights/block-formats.ts'
 import { Dequantizer } from '../../../../src/compute/weights/dequantizer.ts'
 import { StoredRows } from '../../../../src/compute/weights/row-order.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 for (const { name, values, bytes, decode } of Object.values(blockFormats)) {
   test(`${name}: random blocks give the bits of the plain decoder, in every order of rows`, t => {

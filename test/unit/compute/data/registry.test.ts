@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import test, { type ExecutionContext } from 'ava'
 import type { OpenDataInit } from '../../../../src/compute/data/open-data.ts'
-import { openTokenizer } from '../../../../src/compute/data/open-tokenizer.ts'
 import { type DataConfig, openData as open } from '../../../../src/compute/data/registry.ts'
+import { openTokenizer } from '../../../../src/compute/data/tokenizers/open-tokenizer.ts'
 import type { Batch } from '../../../../src/compute/engine/engine.ts'
 import { type ErrorCode, MurmurError } from '../../../../src/core/errors.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 type ImageDataConfig = Extract<DataConfig, { kind: 'images' }>
 type TextDataConfig = Exclude<DataConfig, ImageDataConfig>

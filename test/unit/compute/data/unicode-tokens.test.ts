@@ -1,6 +1,6 @@
 import test from 'ava'
-import { gpt2Tokenizer } from '../../../../src/compute/data/gpt2-tokenizer.ts'
-import { huggingFaceTokenizer } from '../../../../src/compute/data/huggingface-tokenizer.ts'
+import { gpt2Tokenizer } from '../../../../src/compute/data/tokenizers/gpt2-tokenizer.ts'
+import { huggingFaceTokenizer } from '../../../../src/compute/data/tokenizers/huggingface-tokenizer.ts'
 import { wordSplits } from '../../../../src/pretrained/gguf/word-splits.ts'
 import { revealingTokenizer } from '../../../support/revealing-tokenizer.ts'
 import { metaspaceTokenizerJson } from '../../../support/tiny-tokenizer.ts'

@@ -1,13 +1,13 @@
 import test from 'ava'
 import { CachedGenerator } from '../../../../src/compute/decoder/cached-generator.ts'
 import { Decoder, type DecoderInit } from '../../../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
+import { networkOf } from '../../../../src/compute/decoder/network.ts'
 import { WorkerGenerator } from '../../../../src/compute/decoder/worker-generator.ts'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
 import type { GenerationInit, TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 import { WindowGenerator } from '../../../../src/compute/generate/window-generator.ts'
 import type { ModelConfig } from '../../../../src/compute/models/registry.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
 
 const CONTEXT = 24

@@ -1,10 +1,9 @@
 import test from 'ava'
-import { defaultContext } from '../../../../src/compute/decoder/network.ts'
-import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { sha256Of } from '../../../../src/core/sha256.ts'
-import { pack, unpack } from '../../../../src/core/thread-values.ts'
+import { defaultContext, networkOf } from '../../../../src/compute/decoder/network.ts'
+import { sha256Of } from '../../../../src/core/bytes/sha256.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { pack, unpack } from '../../../../src/core/threads/thread-values.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 
 // Zeros that are never written take no physical memory.
 

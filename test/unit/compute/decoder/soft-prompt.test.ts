@@ -4,7 +4,7 @@ import { AdaptedGenerator } from '../../../../src/compute/generate/adapted-gener
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 import { promptParameter } from '../../../../src/compute/models/prompt-parameter.ts'
 import { emptySoftPrompt, type SoftPrompt } from '../../../../src/compute/models/soft-prompt.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 

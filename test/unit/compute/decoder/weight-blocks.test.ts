@@ -1,6 +1,6 @@
 import test from 'ava'
 import { BLOCK, quantize } from '../../../../src/compute/decoder/weight-blocks.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 const shape = { inputs: 2 * BLOCK + 5, outputs: 3, transposed: true }
 const noise = random('weights')

@@ -7,8 +7,8 @@ import { type BackendChoice, backendChoices, eagerBackends } from '../../../../s
 import type { BackendNotice } from '../../../../src/compute/engine/fallback.ts'
 import type { Model } from '../../../../src/compute/models/model.ts'
 import { MurmurError } from '../../../../src/core/errors.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 
 /** Loss of w = [1, 2, 3], as `loss` makes it of w squared. */
 function modelOf(loss: (squares: tf.Tensor) => tf.Tensor): Model {

@@ -8,8 +8,8 @@ import { optimize } from '../../../../src/compute/engine/optimize.ts'
 import { seedInput, seedName, seedOf } from '../../../../src/compute/engine/random-values.ts'
 import { type Compute, trace } from '../../../../src/compute/engine/trace.ts'
 import type { Model } from '../../../../src/compute/models/model.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 
 const init = { provider: 'cpu', threads: 1 } as const
 

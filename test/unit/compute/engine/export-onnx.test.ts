@@ -10,9 +10,9 @@ import { llama } from '../../../../src/compute/models/llama.ts'
 import { mlp } from '../../../../src/compute/models/mlp.ts'
 import type { Model, SequenceModel } from '../../../../src/compute/models/model.ts'
 import { moduleModel } from '../../../../src/compute/models/module-model.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 
 const init = { version: '1.2.3', metadata: { 'murmuration.run': 'abc' } }
 

@@ -7,9 +7,9 @@ import { traceTraining } from '../../../../src/compute/engine/training-graph.ts'
 import { gpt } from '../../../../src/compute/models/gpt.ts'
 import type { Model, SequenceModel } from '../../../../src/compute/models/model.ts'
 import type { ModelMemory } from '../../../../src/compute/models/model-memory.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 
 // tfjs has one active backend for the process: these tests must not overlap.

@@ -7,9 +7,9 @@ import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
 import { gpt } from '../../../../src/compute/models/gpt.ts'
 import { mlp } from '../../../../src/compute/models/mlp.ts'
 import type { Model } from '../../../../src/compute/models/model.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { type Random, random } from '../../../../src/core/random.ts'
+import { type Random, random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 
 // tfjs has one active backend for the process: these tests must not overlap.

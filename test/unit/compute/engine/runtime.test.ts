@@ -3,8 +3,8 @@ import test from 'ava'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
 import { mlp } from '../../../../src/compute/models/mlp.ts'
 import { MurmurError } from '../../../../src/core/errors.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 
 test('if onnxruntime does not load, the error suggests a solution', async t => {
   const hooks = registerHooks({

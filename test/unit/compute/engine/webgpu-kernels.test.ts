@@ -15,7 +15,7 @@ import { gpt } from '../../../../src/compute/models/gpt.ts'
 import { mlp } from '../../../../src/compute/models/mlp.ts'
 import type { Model, NamedTensors } from '../../../../src/compute/models/model.ts'
 import { createOptimizer } from '../../../../src/compute/optim/registry.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 import { needs } from '../../../support/prerequisites.ts'
 import { webgpuProblem } from '../../../support/software-vulkan.ts'
 

@@ -3,7 +3,7 @@ import { calibrate } from '../../../../src/compute/generate/calibrate.ts'
 import { confidenceIn, marginFor } from '../../../../src/compute/generate/confidence.ts'
 import { isotonic } from '../../../../src/compute/generate/isotonic.ts'
 import type { GeneratedToken } from '../../../../src/compute/generate/token-generator.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 test('isotonic regression keeps what ascends, and takes the mean of what descends', t => {
   t.deepEqual(isotonic([1, 2, 3]), [1, 2, 3])

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { Tokenizer } from '../../../../src/compute/data/tokenizer.ts'
+import type { Tokenizer } from '../../../../src/compute/data/tokenizers/tokenizer.ts'
 import type { InferenceGraph } from '../../../../src/compute/engine/engine.ts'
 import { TextGenerator } from '../../../../src/compute/generate/generator.ts'
 import { WindowGenerator } from '../../../../src/compute/generate/window-generator.ts'

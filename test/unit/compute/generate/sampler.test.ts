@@ -1,6 +1,6 @@
 import test from 'ava'
 import { relativeProbabilities, sampler } from '../../../../src/compute/generate/sampler.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 const logits = Float32Array.from([0, 2, -1, 1, 2])
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
+import { byteTokenizer } from '../../../../src/compute/data/tokenizers/byte-tokenizer.ts'
 import { generateAnswers } from '../../../../src/compute/generate/generated-answers.ts'
 import { scoreExamples } from '../../../../src/compute/generate/score-examples.ts'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'

@@ -1,7 +1,7 @@
 import test from 'ava'
 import * as fc from 'fast-check'
 import * as z from 'zod'
-import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
+import { byteTokenizer } from '../../../../src/compute/data/tokenizers/byte-tokenizer.ts'
 import { answerGrammar } from '../../../../src/compute/grammar/answer-grammar.ts'
 import { ConstrainedDecoding } from '../../../../src/compute/grammar/constrained-decoding.ts'
 import { numberGrammar } from '../../../../src/compute/grammar/number-grammar.ts'

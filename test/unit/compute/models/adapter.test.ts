@@ -7,9 +7,9 @@ import type { ModelMemory } from '../../../../src/compute/models/model-memory.ts
 import { createModel } from '../../../../src/compute/models/registry.ts'
 import { tensorValues } from '../../../../src/compute/replica/named-tensors.ts'
 import { isErrorCode } from '../../../../src/core/errors.ts'
-import { layoutModel } from '../../../../src/core/expert-layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutModel } from '../../../../src/core/model/shard-layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 
 // tfjs has one active backend for the process: these tests must not overlap.

@@ -7,7 +7,7 @@ import { gpt } from '../../../../src/compute/models/gpt.ts'
 import { crossEntropy } from '../../../../src/compute/models/layers.ts'
 import { mlp } from '../../../../src/compute/models/mlp.ts'
 import type { Model, ModelPart, NamedTensors } from '../../../../src/compute/models/model.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 const models = {
   gpt: gpt({ layers: 2, width: 8, heads: 2, context: 5, vocabulary: 3 }),

@@ -2,7 +2,7 @@ import * as tf from '@tensorflow/tfjs-core'
 import '@tensorflow/tfjs-backend-cpu'
 import test from 'ava'
 import { cnn } from '../../../../src/compute/models/cnn.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 const small: Parameters<typeof cnn>[0] = { shape: [5, 4, 2], channels: [3], kernel: 3, hidden: [6], classes: 2 }
 

@@ -10,9 +10,9 @@ import { gpt } from '../../../../src/compute/models/gpt.ts'
 import type { Model, SequenceModel } from '../../../../src/compute/models/model.ts'
 import { packedModel } from '../../../../src/compute/models/packed-model.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 
 const student = gpt({ layers: 1, width: 16, heads: 2, context: 6, vocabulary: 11 })

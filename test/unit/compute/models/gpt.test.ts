@@ -3,8 +3,8 @@ import '@tensorflow/tfjs-backend-cpu'
 import test from 'ava'
 import { gpt } from '../../../../src/compute/models/gpt.ts'
 import type { NamedTensors } from '../../../../src/compute/models/model.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 
 const init = { layers: 2, width: 8, heads: 2, context: 5, vocabulary: 7 }
 

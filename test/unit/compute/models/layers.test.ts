@@ -4,7 +4,7 @@ import test from 'ava'
 import { registerGradients } from '../../../../src/compute/engine/tfjs-gradients.ts'
 import { crossEntropy, gelu, layerNorm, rmsNorm, swiglu } from '../../../../src/compute/models/layers.ts'
 import { rotate } from '../../../../src/compute/models/rotary.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 test.before(async () => {
   await registerGradients()

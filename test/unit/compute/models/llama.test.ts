@@ -4,8 +4,8 @@ import test from 'ava'
 import { type LlamaInit, llama } from '../../../../src/compute/models/llama.ts'
 import { cutSlices } from '../../../../src/compute/models/slices.ts'
 import { cutStages } from '../../../../src/compute/models/stages.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 
 const init: LlamaInit = {
   layers: 2,

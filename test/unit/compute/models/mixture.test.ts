@@ -6,8 +6,8 @@ import { registerGradients } from '../../../../src/compute/engine/tfjs-gradients
 import { expertShares, withinShares } from '../../../../src/compute/models/expert-shares.ts'
 import { gpt } from '../../../../src/compute/models/gpt.ts'
 import { type Mixture, mixture } from '../../../../src/compute/models/mixture.ts'
-import { layoutModel } from '../../../../src/core/expert-layout.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutModel } from '../../../../src/core/model/shard-layout.ts'
 import { memoryOf } from '../../../compliance/models.ts'
 
 const [TOKENS, WIDTH, EXPERTS] = [10, 3, 4]

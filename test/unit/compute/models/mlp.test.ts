@@ -2,7 +2,7 @@ import * as tf from '@tensorflow/tfjs-core'
 import '@tensorflow/tfjs-backend-cpu'
 import test from 'ava'
 import { mlp } from '../../../../src/compute/models/mlp.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 
 test('each dense layer is a part', t => {
   const model = mlp({ inputs: 4, hidden: [6, 5], classes: 3 })

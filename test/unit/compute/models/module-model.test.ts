@@ -8,7 +8,7 @@ import { importModule } from '../../../../src/compute/models/load-module.ts'
 import type { SequenceModel } from '../../../../src/compute/models/model.ts'
 import { moduleModel } from '../../../../src/compute/models/module-model.ts'
 import { sgd } from '../../../../src/compute/optim/sgd.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { batchOf, images, memoryOf, replicaOf, text } from '../../../compliance/models.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
 

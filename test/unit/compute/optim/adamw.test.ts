@@ -1,7 +1,7 @@
 import test from 'ava'
 import { adamw, type Moments } from '../../../../src/compute/optim/adamw.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 
 // Matrices between vectors: ranges with and without decay alternate.
 const layout = layoutParameters([

@@ -7,8 +7,8 @@ import { Orthogonalizer } from '../../../../src/compute/engine/orthogonalize.ts'
 import { adamw, type Moments } from '../../../../src/compute/optim/adamw.ts'
 import { muon } from '../../../../src/compute/optim/muon.ts'
 import type { Optimizer } from '../../../../src/compute/optim/optimizer.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 
 /** Wide, tall, square and fused matrices, two of equal shape, and a convolution's kernel of 2 x 2 pixels. */
 const layout = layoutParameters([

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { createOptimizer, sharesState } from '../../../../src/compute/optim/registry.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 
 const layout = layoutParameters([
   { name: 'embedding', shape: [5, 2], part: 'part-0' },

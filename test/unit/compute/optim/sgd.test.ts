@@ -1,6 +1,6 @@
 import test from 'ava'
 import { sgd } from '../../../../src/compute/optim/sgd.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 
 const layout = layoutParameters([{ name: 'w', shape: [2], part: 'part-0' }])
 

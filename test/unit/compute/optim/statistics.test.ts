@@ -1,7 +1,7 @@
 import test from 'ava'
 import { decayRanges } from '../../../../src/compute/optim/decay.ts'
 import { Statistics } from '../../../../src/compute/optim/statistics.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 
 const layout = layoutParameters([
   { name: 'weight', shape: [2, 1], part: 'part-0' },

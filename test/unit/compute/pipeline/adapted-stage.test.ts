@@ -1,6 +1,6 @@
 import test from 'ava'
 import { passLimits } from '../../../../src/compute/pipeline/packed-passes.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { deviation, setUp } from '../../../support/adapted-stages.ts'
 
 const { signal } = new AbortController()

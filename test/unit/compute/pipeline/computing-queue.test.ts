@@ -1,6 +1,6 @@
 import test from 'ava'
 import { ComputingQueue } from '../../../../src/compute/pipeline/computing-queue.ts'
-import { VirtualTime } from '../../../../src/core/virtual-time.ts'
+import { VirtualTime } from '../../../../src/core/time/virtual-time.ts'
 
 /** Every pass takes 10 ms. */
 function slowQueue() {

@@ -8,8 +8,8 @@ import {
   requirePacking,
   rowsOf,
 } from '../../../../src/compute/pipeline/packed-passes.ts'
-import { createArena } from '../../../../src/core/arena.ts'
-import { MOST_SPANS, type PassPacking } from '../../../../src/core/stage-host.ts'
+import { MOST_SPANS, type PassPacking } from '../../../../src/core/model/shard-host.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
 
 /** Begins with the prompt 1, 2, 3. The last `answer` tokens are trained. */
 function example(id: number, length: number, answer: number) {

@@ -2,11 +2,11 @@ import test from 'ava'
 import { PredictedWeights } from '../../../../src/compute/pipeline/predicted-weights.ts'
 import { StageGraph } from '../../../../src/compute/pipeline/stage-graph.ts'
 import type { StageSlot } from '../../../../src/compute/pipeline/stage-row.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { random } from '../../../../src/core/random.ts'
-import type { StageLink } from '../../../../src/core/stage-host.ts'
-import { VirtualTime } from '../../../../src/core/virtual-time.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import type { StageLink } from '../../../../src/core/model/shard-host.ts'
+import { VirtualTime } from '../../../../src/core/time/virtual-time.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 
 const nothing = async () => {}
 const MICRO_BATCHES = 2

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { poissonBatches } from '../../../../src/compute/privacy/poisson-batches.ts'
-import { SecretRandom } from '../../../../src/core/secret-random.ts'
+import { SecretRandom } from '../../../../src/core/math/secret-random.ts'
 
 const COUNT = 500
 const examples = { count: COUNT, batch: (indices: readonly number[]) => ({ inputs: Int32Array.from(indices) }) }

@@ -2,10 +2,10 @@ import test from 'ava'
 import type { TrainingGraph } from '../../../../src/compute/engine/engine.ts'
 import { type PrivacyPlanInit, planPrivacy } from '../../../../src/compute/privacy/privacy-plan.ts'
 import { privateGraph } from '../../../../src/compute/privacy/private-graph.ts'
-import { createArena } from '../../../../src/core/arena.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
-import { SecretRandom } from '../../../../src/core/secret-random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { SecretRandom } from '../../../../src/core/math/secret-random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
 
 const LENGTH = 3000
 const CLIP = 2

@@ -7,7 +7,7 @@ import { type Branch, branchesOf } from '../../../../src/compute/pruning/branche
 import { chooseUnits } from '../../../../src/compute/pruning/choose-units.ts'
 import { pruneModel, type RemainingUnits } from '../../../../src/compute/pruning/prune-model.ts'
 import { unitImportance } from '../../../../src/compute/pruning/unit-importance.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
 
 const VOCABULARY = 20

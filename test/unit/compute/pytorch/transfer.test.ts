@@ -1,6 +1,6 @@
 import { chmodSync, readFileSync } from 'node:fs'
 import { PythonWorker } from '../../../../src/compute/pytorch/python-worker.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { fileWith } from '../../../support/data-files.ts'
 import { optional } from '../../../support/prerequisites.ts'
 

@@ -9,9 +9,9 @@ import { crossEntropy } from '../../../../src/compute/models/layers.ts'
 import type { Model, SequenceModel } from '../../../../src/compute/models/model.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
 import { compileGraph } from '../../../../src/compute/replica/compile-graph.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 
 const stream = random('examples')

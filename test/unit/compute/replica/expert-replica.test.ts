@@ -1,7 +1,7 @@
 import test from 'ava'
 import { buildTrainer } from '../../../../src/compute/trainer/build-trainer.ts'
 import type { Trainer, TrainerState } from '../../../../src/compute/trainer/trainer.ts'
-import { rootMeanSquare } from '../../../../src/core/vector.ts'
+import { rootMeanSquare } from '../../../../src/core/vectors/vector.ts'
 import { mixedTextFile, withExperts } from '../../../support/mixed-text.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../../support/tiny-trainer.ts'

@@ -2,8 +2,8 @@ import test from 'ava'
 import type { GradientInit, TrainingGraph } from '../../../../src/compute/engine/engine.ts'
 import { createOptimizer } from '../../../../src/compute/optim/registry.ts'
 import { HostReplica } from '../../../../src/compute/replica/host-replica.ts'
-import { createArena } from '../../../../src/core/arena.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
 
 /** A graph whose gradient is 1 everywhere, unless the loss is scaled to more than float16 holds. */
 function overflowingGraph(gradients: Float32Array, largest: number) {

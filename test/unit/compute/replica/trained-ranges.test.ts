@@ -1,8 +1,8 @@
 import test from 'ava'
 import { createOptimizer } from '../../../../src/compute/optim/registry.ts'
 import { TrainedRanges } from '../../../../src/compute/replica/trained-ranges.ts'
-import { createArena } from '../../../../src/core/arena.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
 
 test('what is trained from a later step on takes the steps that it would have taken at the first', async t => {
   const layout = layoutParameters(['trunk', 'expert-0', 'expert-1'].map(part => ({ name: part, shape: [2], part })))

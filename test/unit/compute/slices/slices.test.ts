@@ -7,12 +7,12 @@ import { createOptimizer } from '../../../../src/compute/optim/registry.ts'
 import { openReplica } from '../../../../src/compute/replica/open-replica.ts'
 import { openSlice } from '../../../../src/compute/slices/open-slice.ts'
 import { initialParameters } from '../../../../src/compute/trainer/assemble-trainer.ts'
-import { createArena } from '../../../../src/core/arena.ts'
-import { systemClock } from '../../../../src/core/clock.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
-import type { SliceLink } from '../../../../src/core/slice-host.ts'
-import { addScaled } from '../../../../src/core/vector.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import type { SliceLink } from '../../../../src/core/model/shard-host.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
+import { addScaled } from '../../../../src/core/vectors/vector.ts'
 
 const sizes = { layers: 2, width: 24, context: 16, vocabulary: 64 }
 const models = {

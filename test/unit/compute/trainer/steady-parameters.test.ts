@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import test from 'ava'
 import { SteadyParameters } from '../../../../src/compute/trainer/steady-parameters.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 
 const copy = (steady: SteadyParameters, offset: number, into: Float32Array) =>
   steady.peek(offset, into.length, values => into.set(values))?.step

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { buildTrainer } from '../../../../src/compute/trainer/build-trainer.ts'
 import type { Trainer } from '../../../../src/compute/trainer/trainer.ts'
-import { trainedShards } from '../../../../src/core/expert-layout.ts'
+import { trainedShards } from '../../../../src/core/model/shard-layout.ts'
 import { trainerConfig } from '../../../../src/run/model/trainer-settings.ts'
 import { tinySpecification } from '../../../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../../../support/tiny-text.ts'

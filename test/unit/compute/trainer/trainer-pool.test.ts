@@ -1,6 +1,6 @@
 import test from 'ava'
 import { TrainerPool } from '../../../../src/compute/trainer/trainer-pool.ts'
-import { systemClock } from '../../../../src/core/clock.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { processFolder, tinyTextFile } from '../../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../../support/tiny-trainer.ts'
 

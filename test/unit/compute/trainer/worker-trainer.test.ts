@@ -4,7 +4,7 @@ import type { Worker } from 'node:worker_threads'
 import test, { type ExecutionContext } from 'ava'
 import type { Trainer } from '../../../../src/compute/trainer/trainer.ts'
 import { workerTrainer } from '../../../../src/compute/trainer/worker-trainer.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { processFolder, tinyTextFile } from '../../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../../support/tiny-trainer.ts'
 

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
-import type { CopyEvent, Recorded } from '../../../../src/core/telemetry.ts'
+import type { CopyEvent, Recorded } from '../../../../src/core/events/telemetry.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { peerFacts } from '../../../../src/dashboard/page/facts.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { RunView } from '../../../../src/dashboard/view/run-view.ts'

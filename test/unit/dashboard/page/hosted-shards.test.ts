@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { Recorded } from '../../../../src/core/telemetry.ts'
+import type { Recorded } from '../../../../src/core/events/telemetry.ts'
 import { attentionOf } from '../../../../src/dashboard/page/attention.ts'
 import { positionsOf } from '../../../../src/dashboard/page/curves/series.ts'
 import { Scene } from '../../../../src/dashboard/page/graph/scene.ts'

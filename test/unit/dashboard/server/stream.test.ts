@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import test from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { LiveHub } from '../../../../src/dashboard/server/live-hub.ts'
 import { newRoutes } from '../../../../src/dashboard/server/routes.ts'
 import { StreamRoute } from '../../../../src/dashboard/server/stream-route.ts'

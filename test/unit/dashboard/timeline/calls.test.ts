@@ -1,6 +1,6 @@
 import test from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
-import type { CallsEvent, Recorded } from '../../../../src/core/telemetry.ts'
+import type { CallsEvent, Recorded } from '../../../../src/core/events/telemetry.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import type { Observation } from '../../../../src/dashboard/timeline/observation.ts'
 import { thresholdsFor } from '../../../../src/dashboard/view/alerts.ts'

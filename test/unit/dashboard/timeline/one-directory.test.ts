@@ -1,6 +1,6 @@
 import test from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
-import type { ExchangeEvent, Recorded } from '../../../../src/core/telemetry.ts'
+import type { ExchangeEvent, Recorded } from '../../../../src/core/events/telemetry.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { CurveBuckets } from '../../../../src/dashboard/timeline/curve-buckets.ts'
 import { swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'

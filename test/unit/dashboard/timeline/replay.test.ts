@@ -1,5 +1,5 @@
 import test, { type ExecutionContext } from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import type { Exchange } from '../../../../src/dashboard/api/exchange.ts'
 import type { FeedEntry } from '../../../../src/dashboard/api/feed.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'

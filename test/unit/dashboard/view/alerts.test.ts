@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
-import type { ExchangeEvent, MemoryEvent, Recorded } from '../../../../src/core/telemetry.ts'
+import type { ExchangeEvent, MemoryEvent, Recorded } from '../../../../src/core/events/telemetry.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import type { Alert } from '../../../../src/dashboard/api/alert.ts'
 import { emptySwarm, observe } from '../../../../src/dashboard/timeline/swarm-record.ts'
 import { thresholdsFor } from '../../../../src/dashboard/view/alerts.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { Recorded } from '../../../../src/core/telemetry.ts'
+import type { Recorded } from '../../../../src/core/events/telemetry.ts'
 import type { Health } from '../../../../src/dashboard/api/health.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { alertHistory, swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { renderStatus } from '../../../../src/cli/dashboard/render-status.ts'
-import { plainPaint } from '../../../../src/cli/paint.ts'
+import { renderStatus } from '../../../../src/cli/results/render-status.ts'
+import { plainPaint } from '../../../../src/cli/terminal/line.ts'
 import { metricsPage } from '../../../../src/dashboard/metrics/metrics-page.ts'
 import type { Heartbeat } from '../../../../src/dashboard/timeline/observation.ts'
 import type { RunView } from '../../../../src/dashboard/view/run-view.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { MembershipEvent, Recorded } from '../../../../src/core/telemetry.ts'
+import type { MembershipEvent, Recorded } from '../../../../src/core/events/telemetry.ts'
 import { emptySwarm, observe } from '../../../../src/dashboard/timeline/swarm-record.ts'
 import { type PresenceAt, presenceAt } from '../../../../src/dashboard/view/presence.ts'
 import { stepEvent } from '../../run/records/events.ts'

@@ -1,8 +1,8 @@
 import test from 'ava'
 import { type AggregationRule, mean } from '../../../../src/exchange/aggregation/aggregation-rule.ts'
+import { dPsgd } from '../../../../src/exchange/algorithms/d-psgd.ts'
+import { pairwiseGossip } from '../../../../src/exchange/algorithms/pairwise-gossip.ts'
 import type { AveragerFactory } from '../../../../src/exchange/averager.ts'
-import { dPsgd } from '../../../../src/exchange/averaging/d-psgd.ts'
-import { pairwiseGossip } from '../../../../src/exchange/averaging/pairwise-gossip.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'
 
 const never = new AbortController().signal

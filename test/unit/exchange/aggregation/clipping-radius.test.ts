@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
-import { rootMeanSquare } from '../../../../src/core/vector.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { rootMeanSquare } from '../../../../src/core/vectors/vector.ts'
 import { ClippingRadius } from '../../../../src/exchange/aggregation/clipping-radius.ts'
 
 const normals = (seed: string, length = 3000) => {

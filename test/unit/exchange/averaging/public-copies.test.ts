@@ -1,5 +1,5 @@
 import test from 'ava'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { PublicCopies } from '../../../../src/exchange/averaging/public-copies.ts'
 
 const own = { incarnation: 7, round: 2 }

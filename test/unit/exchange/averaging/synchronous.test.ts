@@ -1,6 +1,6 @@
 import test from 'ava'
-import { allReduce } from '../../../../src/exchange/averaging/all-reduce.ts'
-import { localSgd } from '../../../../src/exchange/averaging/local-sgd.ts'
+import { allReduce } from '../../../../src/exchange/algorithms/all-reduce.ts'
+import { localSgd } from '../../../../src/exchange/algorithms/local-sgd.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'
 
 const never = new AbortController().signal

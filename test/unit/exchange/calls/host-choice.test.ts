@@ -1,6 +1,6 @@
 import test from 'ava'
-import { Reputation } from '../../../../src/core/reputation.ts'
-import { VirtualTime } from '../../../../src/core/virtual-time.ts'
+import { Reputation } from '../../../../src/core/mesh/reputation.ts'
+import { VirtualTime } from '../../../../src/core/time/virtual-time.ts'
 import { HostChoice } from '../../../../src/exchange/calls/host-choice.ts'
 
 /** Hosts whose calls take so many milliseconds, which a test may change. */

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
 import { CallTally } from '../../../../src/exchange/calls/tally.ts'
 
 test('calls are recorded once a second for each peer, with the time of each', t => {

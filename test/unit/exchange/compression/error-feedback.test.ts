@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
-import { sumOfSquares } from '../../../../src/core/vector.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { sumOfSquares } from '../../../../src/core/vectors/vector.ts'
 import { sparseFormat } from '../../../../src/exchange/compression/compressor.ts'
 import { type ErrorFeedback, errorFeedback } from '../../../../src/exchange/compression/error-feedback.ts'
 import { encodeOnce, type WireFormat, wireFormat } from '../../../../src/exchange/compression/wire-format.ts'

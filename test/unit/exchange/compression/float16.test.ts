@@ -1,6 +1,6 @@
 import test from 'ava'
-import { createArena } from '../../../../src/core/arena.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
 import { float16 } from '../../../../src/exchange/compression/float16.ts'
 
 function coded(values: Float32Array, bounds?: Float32Array): Float32Array {

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { int4 } from '../../../../src/exchange/compression/int4.ts'
 
 function coded(values: Float32Array, bounds?: Float32Array): Float32Array {

@@ -1,7 +1,7 @@
 import test from 'ava'
-import { createArena } from '../../../../src/core/arena.ts'
-import { random } from '../../../../src/core/random.ts'
-import { sumOfSquares } from '../../../../src/core/vector.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
+import { sumOfSquares } from '../../../../src/core/vectors/vector.ts'
 import { int6 } from '../../../../src/exchange/compression/int6.ts'
 
 const arena = createArena()

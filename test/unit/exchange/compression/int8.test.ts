@@ -1,5 +1,5 @@
 import test from 'ava'
-import { createArena } from '../../../../src/core/arena.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
 import { int8 } from '../../../../src/exchange/compression/int8.ts'
 
 test('a block is its largest magnitude and a signed byte a value', t => {

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { signs } from '../../../../src/exchange/compression/signs.ts'
 
 const encoded = (values: Float32Array) => new Uint8Array(Buffer.concat([...signs.encode(values)]))

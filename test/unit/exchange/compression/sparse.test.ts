@@ -1,10 +1,9 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import type { Codec, Encoding } from '../../../../src/exchange/compression/codec.ts'
 import { float32 } from '../../../../src/exchange/compression/float32.ts'
 import { int8 } from '../../../../src/exchange/compression/int8.ts'
-import { randomK } from '../../../../src/exchange/compression/random-k.ts'
-import { randomPlaces } from '../../../../src/exchange/compression/random-places.ts'
+import { randomK, randomPlaces } from '../../../../src/exchange/compression/random-k.ts'
 import { topK } from '../../../../src/exchange/compression/top-k.ts'
 
 function coded(codec: Encoding, values: Float32Array): Float32Array {

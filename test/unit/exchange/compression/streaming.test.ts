@@ -1,5 +1,5 @@
 import test from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { float32 } from '../../../../src/exchange/compression/float32.ts'
 import { sendChunks, sendValues } from '../../../../src/exchange/compression/streaming.ts'
 import { encodeOnce, wireFormat } from '../../../../src/exchange/compression/wire-format.ts'

@@ -1,6 +1,6 @@
 import test, { type ExecutionContext } from 'ava'
-import { Reputation } from '../../../../src/core/reputation.ts'
-import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
+import { Reputation } from '../../../../src/core/mesh/reputation.ts'
 import { IncomingExchanges, type PartnersTurn } from '../../../../src/exchange/exactly-once/incoming-exchanges.ts'
 import type { Channel } from '../../../../src/network/transport.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'

@@ -1,6 +1,6 @@
 import test, { type ExecutionContext } from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
-import type { BlockStep, LentBlocks } from '../../../../src/core/lent-blocks.ts'
+import type { BlockStep, LentBlocks } from '../../../../src/core/model/lent-blocks.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { BlockLender, type LendingOffer } from '../../../../src/exchange/lending/block-lender.ts'
 import { BorrowedBlocks } from '../../../../src/exchange/lending/borrowed-blocks.ts'
 import type { Loan } from '../../../../src/exchange/lending/loan.ts'

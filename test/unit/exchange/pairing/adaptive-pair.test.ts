@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
-import { pairwiseGossip } from '../../../../src/exchange/averaging/pairwise-gossip.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { pairwiseGossip } from '../../../../src/exchange/algorithms/pairwise-gossip.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'
 
 const LENGTH = 16_384

@@ -1,8 +1,8 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
-import type { ExchangeEvent } from '../../../../src/core/telemetry.ts'
-import { rootMeanSquare } from '../../../../src/core/vector.ts'
-import { pairwiseGossip } from '../../../../src/exchange/averaging/pairwise-gossip.ts'
+import type { ExchangeEvent } from '../../../../src/core/events/telemetry.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { rootMeanSquare } from '../../../../src/core/vectors/vector.ts'
+import { pairwiseGossip } from '../../../../src/exchange/algorithms/pairwise-gossip.ts'
 import { averagingSwarm, conserved, relativeDrift } from '../../../support/averaging-pair.ts'
 
 const never = new AbortController().signal

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { coordinateViews, drawCoordinates, drawLength } from '../../../../src/exchange/pairing/coordinates.ts'
 import { LocalHost } from '../../../support/local-host.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { boundsLength } from '../../../../src/exchange/compression/codec.ts'
 import { codecs } from '../../../../src/exchange/compression/codecs.ts'
 import { halfCorrection } from '../../../../src/exchange/pairing/correction.ts'

@@ -1,6 +1,6 @@
 import test from 'ava'
+import { pairwiseGossip } from '../../../../src/exchange/algorithms/pairwise-gossip.ts'
 import type { ExchangeOutcome } from '../../../../src/exchange/averager.ts'
-import { pairwiseGossip } from '../../../../src/exchange/averaging/pairwise-gossip.ts'
 import { averagingSwarm, conserved, relativeDrift } from '../../../support/averaging-pair.ts'
 import { type Crossing, faultyTransport } from '../../../support/faulty-transport.ts'
 import type { LocalHost } from '../../../support/local-host.ts'

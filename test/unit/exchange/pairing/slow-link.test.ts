@@ -1,5 +1,5 @@
 import test from 'ava'
-import { pairwiseGossip } from '../../../../src/exchange/averaging/pairwise-gossip.ts'
+import { pairwiseGossip } from '../../../../src/exchange/algorithms/pairwise-gossip.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import type { Channel } from '../../../../src/network/transport.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { meanVector, rootMeanSquare } from '../../../../src/core/vector.ts'
+import { meanVector, rootMeanSquare } from '../../../../src/core/vectors/vector.ts'
 import { planSums } from '../../../../src/exchange/power-sgd/ranks.ts'
 import { fillWithNoise, STEP_MS, summingSites } from '../../../support/summing-sites.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { createArena } from '../../../../src/core/arena.ts'
+import { createArena } from '../../../../src/core/vectors/arena.ts'
 import { fingerprint } from '../../../../src/exchange/rounds/fingerprint.ts'
 
 const LENGTHS = [8, 9, 48, 53]

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
-import { type Clock, systemClock } from '../../../../src/core/clock.ts'
+import { type Clock, systemClock } from '../../../../src/core/time/clock.ts'
 import { wireFormat } from '../../../../src/exchange/compression/wire-format.ts'
 import { LaterRound, Mailbox } from '../../../../src/exchange/rounds/mailbox.ts'
 import { ROUND_PROTOCOL } from '../../../../src/exchange/rounds/round-message.ts'

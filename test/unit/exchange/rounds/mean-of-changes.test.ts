@@ -1,7 +1,7 @@
 import test from 'ava'
-import { SLICE } from '../../../../src/core/in-slices.ts'
-import { diloco } from '../../../../src/exchange/averaging/diloco.ts'
-import { localSgd } from '../../../../src/exchange/averaging/local-sgd.ts'
+import { SLICE } from '../../../../src/core/vectors/vector.ts'
+import { diloco } from '../../../../src/exchange/algorithms/diloco.ts'
+import { localSgd } from '../../../../src/exchange/algorithms/local-sgd.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'
 
 const never = new AbortController().signal

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { mean } from '../../../../src/exchange/aggregation/aggregation-rule.ts'
 import { sparseFormat } from '../../../../src/exchange/compression/compressor.ts'
 import { allGather } from '../../../../src/exchange/rounds/all-gather.ts'

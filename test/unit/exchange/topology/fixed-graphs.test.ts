@@ -1,5 +1,5 @@
 import test from 'ava'
-import { createAverager } from '../../../../src/exchange/averaging/registry.ts'
+import { createAverager } from '../../../../src/exchange/algorithms/registry.ts'
 import type { Sharing } from '../../../../src/exchange/topology/mixing.ts'
 import { spectralGap } from '../../../../src/exchange/topology/spectral-gap.ts'
 import { createTopology } from '../../../../src/exchange/topology/topologies.ts'

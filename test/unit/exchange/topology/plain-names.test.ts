@@ -1,5 +1,5 @@
 import test from 'ava'
-import { createAverager } from '../../../../src/exchange/averaging/registry.ts'
+import { createAverager } from '../../../../src/exchange/algorithms/registry.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { runId } from '../../../../src/run/specification/run-id.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { faultSchedule } from '../../../../src/experiment/faults/fault-schedule.ts'
 
 const schedule = (seed: number, minutes = 4) =>

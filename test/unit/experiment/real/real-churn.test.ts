@@ -1,5 +1,5 @@
 import test from 'ava'
-import { VirtualTime } from '../../../../src/core/virtual-time.ts'
+import { VirtualTime } from '../../../../src/core/time/virtual-time.ts'
 import type { Life } from '../../../../src/experiment/processes/lives.ts'
 import { RealChurn } from '../../../../src/experiment/real/real-churn.ts'
 import { experimentOf } from '../../../support/small-experiments.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
 import type { CellSummary } from '../../../../src/experiment/cell-record.ts'
 import { CellTotals } from '../../../../src/experiment/cells/cell-totals.ts'
 import { renderReport, renderSummary } from '../../../../src/experiment/report/write-report.ts'

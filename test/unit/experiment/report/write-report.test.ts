@@ -2,7 +2,7 @@ import fs, { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { table } from '../../../../src/cli/table.ts'
+import { table } from '../../../../src/cli/terminal/table.ts'
 import { MurmurError } from '../../../../src/core/errors.ts'
 import type { CellRecord } from '../../../../src/experiment/cell-record.ts'
 import {

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { drawSites } from '../../../../src/experiment/simulation/fedavg.ts'
 import { localBatches } from '../../../../src/experiment/simulation/fedavg-client.ts'
 import { experimentOf, idxFiles, runSmall } from '../../../support/small-experiments.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { estimateLinks } from '../../../../src/experiment/trace/link-estimate.ts'
 import type { ObservedExchange, PeerTrace } from '../../../../src/experiment/trace/peer-trace.ts'
 

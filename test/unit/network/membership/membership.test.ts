@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
-import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { Membership, type MembershipInit } from '../../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Transport } from '../../../../src/network/transport.ts'

@@ -1,5 +1,5 @@
 import test, { type ExecutionContext } from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { Membership } from '../../../../src/network/membership/membership.ts'
 import { MAX_REPORTED_EXCHANGES, type Status } from '../../../../src/network/membership/status.ts'
 import { StatusObserver } from '../../../../src/network/membership/status-observer.ts'

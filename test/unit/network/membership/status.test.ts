@@ -1,6 +1,6 @@
 import test from 'ava'
-import { MAX_SHARDS } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { MAX_SHARDS } from '../../../../src/core/model/layout.ts'
 import {
   decodeStatus,
   encodeStatus,

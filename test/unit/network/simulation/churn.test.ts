@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { churnSchedule, churnSchema } from '../../../../src/network/simulation/churn.ts'
 
 const peers = Array.from({ length: 200 }, (_, i) => `peer-${i}`)

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { DisturbedLinks } from '../../../../src/network/simulation/disturbed-links.ts'
 import { createLinks } from '../../../../src/network/simulation/links.ts'
 

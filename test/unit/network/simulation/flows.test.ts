@@ -1,6 +1,6 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
-import { VirtualTime } from '../../../../src/core/virtual-time.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { VirtualTime } from '../../../../src/core/time/virtual-time.ts'
 import { Flows } from '../../../../src/network/simulation/flows.ts'
 import { createLinks } from '../../../../src/network/simulation/links.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { createLinks, type LinksInit, linksSchema } from '../../../../src/network/simulation/links.ts'
 
 const peers = Array.from({ length: 400 }, (_, i) => `peer-${i}`)

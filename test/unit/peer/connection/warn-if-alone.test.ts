@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
 import type { Member } from '../../../../src/network/membership/membership-view.ts'
 import { warnIfAlone } from '../../../../src/peer/connection/warn-if-alone.ts'
 import { claim } from '../../../support/liar.ts'

@@ -1,6 +1,6 @@
 import test from 'ava'
 import type { TrainerDescription } from '../../../../src/compute/trainer/trainer.ts'
-import type { SiteScores } from '../../../../src/core/run-report.ts'
+import type { SiteScores } from '../../../../src/core/events/run-report.ts'
 import { Disclosure, shareable } from '../../../../src/peer/disclosure/disclosure.ts'
 import { roundedGuarantee } from '../../../../src/peer/disclosure/guarantee.ts'
 import type { LoopNotes } from '../../../../src/peer/member/vitals.ts'

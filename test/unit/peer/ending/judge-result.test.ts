@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { RunResult } from '../../../../src/core/telemetry.ts'
+import type { RunResult } from '../../../../src/core/events/telemetry.ts'
 import { type EndFacts, judgeResult, type SiteAtEnd } from '../../../../src/peer/ending/judge-result.ts'
 import type { Lack } from '../../../../src/peer/ending/verdict.ts'
 import { ENDS_ALONE } from '../../../../src/peer/member/ending.ts'

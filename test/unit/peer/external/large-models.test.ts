@@ -1,6 +1,6 @@
 import test from 'ava'
-import { layoutEvenly } from '../../../../src/core/layout.ts'
-import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
+import { layoutEvenly } from '../../../../src/core/model/layout.ts'
 import { takeAll } from '../../../../src/peer/ending/shard-group-mean.ts'
 import { MemoryNeed } from '../../../../src/peer/external/memory-need.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { layoutEvenly } from '../../../../src/core/layout.ts'
+import { layoutEvenly } from '../../../../src/core/model/layout.ts'
 import { matchTensors, requireSameConstants, withAdapterNames } from '../../../../src/peer/external/match-tensors.ts'
 
 const a = { name: 'a', shape: [2, 3] }

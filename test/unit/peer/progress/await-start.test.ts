@@ -1,6 +1,6 @@
 import test from 'ava'
-import { systemClock } from '../../../../src/core/clock.ts'
-import { silentTelemetry } from '../../../../src/core/telemetry.ts'
+import { silentTelemetry } from '../../../../src/core/events/telemetry.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
 import { awaitQuorum } from '../../../../src/peer/progress/await-start.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { VirtualTime } from '../../../../src/core/virtual-time.ts'
+import { VirtualTime } from '../../../../src/core/time/virtual-time.ts'
 import type { Status } from '../../../../src/network/membership/status.ts'
 import type { SiteReport } from '../../../../src/peer/member/site-report.ts'
 import { Pacer } from '../../../../src/peer/progress/pacer.ts'

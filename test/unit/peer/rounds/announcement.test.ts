@@ -1,5 +1,5 @@
 import test from 'ava'
-import { encodeBase64 } from '../../../../src/core/base64.ts'
+import { encodeBase64 } from '../../../../src/core/bytes/base64.ts'
 import { SigningKey } from '../../../../src/network/access/signatures.ts'
 import { announce, readAnnouncement, verified } from '../../../../src/peer/rounds/announcement.ts'
 import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs'
 import test, { type ExecutionContext } from 'ava'
-import { systemClock as clock } from '../../../../src/core/clock.ts'
+import { systemClock as clock } from '../../../../src/core/time/clock.ts'
 import { SigningKey } from '../../../../src/network/access/signatures.ts'
 import { ticketForOne } from '../../../../src/network/access/ticket.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { LARGEST_TOKENIZER } from '../../../../src/compute/data/tokenizer-json.ts'
+import { LARGEST_TOKENIZER } from '../../../../src/compute/data/tokenizers/tokenizer-json.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
 import { fetchFile, serveFile } from '../../../../src/peer/transfer/file-protocol.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'

@@ -1,6 +1,6 @@
 import test, { type ExecutionContext } from 'ava'
-import { parseImportedTokenizer, parseTokenizer } from '../../../../src/compute/data/parse-tokenizer.ts'
-import type { TokenizerJson } from '../../../../src/compute/data/tokenizer-json.ts'
+import { parseImportedTokenizer, parseTokenizer } from '../../../../src/compute/data/tokenizers/parse-tokenizer.ts'
+import type { TokenizerJson } from '../../../../src/compute/data/tokenizers/tokenizer-json.ts'
 import { ggufTokens, tokenKinds } from '../../../../src/pretrained/gguf/gguf-tokens.ts'
 import { type StoredValues, valuesOf } from '../../../../src/pretrained/gguf/header-bytes.ts'
 import { nameForLlamaCpp } from '../../../../src/pretrained/gguf/stripped-spaces.ts'

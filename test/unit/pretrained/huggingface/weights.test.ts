@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { gpt } from '../../../../src/compute/models/gpt.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
 import { openWeights } from '../../../../src/pretrained/huggingface/weights.ts'
 
 const config = { kind: 'gpt', layers: 2, width: 8, heads: 2, context: 4 } as const

@@ -2,8 +2,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
-import { shippedText } from '../../../../src/compute/data/shipped-text.ts'
-import { strangeness } from '../../../../src/compute/data/text-kind.ts'
+import { strangeness } from '../../../../src/compute/data/documents/text-kind.ts'
+import { shippedText } from '../../../../src/compute/data/paths/placeholders.ts'
 import { noteTextKind, readTextKind } from '../../../../src/pretrained/variants/text-kind-file.ts'
 
 test('the kind of text that a variant learned from is beside its file', async t => {

@@ -1,7 +1,7 @@
 import { mkdtempSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { hashFile } from '../../../../src/core/hash-file.ts'
+import { hashFile } from '../../../../src/core/files/hash-file.ts'
 import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { openNamedTokenizer } from '../../../../src/run/model/run-tokenizer.ts'
 import { convertedFolder } from '../../../../src/run/model-files/converted-folder.ts'

@@ -1,6 +1,6 @@
 import test from 'ava'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { NewestParameters } from '../../../../src/run/model/newest-parameters.ts'
 
 test('each text begins with the newest parameters, and texts that begin together read them once', async t => {

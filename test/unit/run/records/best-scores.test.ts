@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { BestScore, ReportedSite } from '../../../../src/core/run-report.ts'
+import type { BestScore, ReportedSite } from '../../../../src/core/events/run-report.ts'
 import { shareableReport } from '../../../../src/peer/disclosure/disclosure.ts'
 import { agreedBest, lossNoise } from '../../../../src/run/records/best-scores.ts'
 import { reportTable } from '../../../../src/run/records/report-table.ts'

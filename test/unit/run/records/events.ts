@@ -1,4 +1,4 @@
-import type { ExchangeEvent, Recorded, StepEvent } from '../../../../src/core/telemetry.ts'
+import type { ExchangeEvent, Recorded, StepEvent } from '../../../../src/core/events/telemetry.ts'
 
 /** Events as a peer records them, for tests that care about a few of their fields. */
 

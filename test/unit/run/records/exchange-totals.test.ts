@@ -1,5 +1,5 @@
 import test from 'ava'
-import { ALL_PEERS } from '../../../../src/core/telemetry.ts'
+import { ALL_PEERS } from '../../../../src/core/events/telemetry.ts'
 import { addExchange, emptyTotals } from '../../../../src/run/records/exchange-totals.ts'
 import { exchangeEvent } from './events.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { Recorded } from '../../../../src/core/telemetry.ts'
+import type { Recorded } from '../../../../src/core/events/telemetry.ts'
 import { addToCurve, emptyCurve } from '../../../../src/run/records/curve.ts'
 import { mergeEvents } from '../../../../src/run/records/merge-events.ts'
 import { millisecondsLeft, shareDone } from '../../../../src/run/records/run-length.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { countParameters } from '../../../../src/run/opening/count-parameters.ts'
+import { countParameters } from '../../../../src/run/opening/complete-specification.ts'
 import { loraOnGpu } from '../../../../src/run/specification/default-algorithm.ts'
 import { commentedSpecification, exampleSpecification } from '../../../../src/run/specification/documents.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
@@ -30,11 +30,7 @@ test('a file from murmur init leaves the choice open, unless a flag has made it'
 })
 
 test('other choices and stored runs keep pairwise', async t => {
-  for (const more of [
-    'averaging: {algorithm: pairwise}',
-    'averaging: {codec: int8}',
-    'heartbeat: {scope: neighbours}',
-  ])
+  for (const more of ['averaging: {algorithm: pairwise}', 'averaging: {codec: int8}', 'heartbeat: {scope: neighbours}'])
     t.is(await algorithmOf(LARGE + more), 'pairwise', more)
   t.is(await algorithmOf(storedYaml(parseSpecification(LARGE))), 'pairwise')
   t.is(await algorithmOf(LARGE, LARGE), 'pairwise')

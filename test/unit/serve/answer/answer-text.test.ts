@@ -1,6 +1,6 @@
 import test from 'ava'
-import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
-import { random } from '../../../../src/core/random.ts'
+import { byteTokenizer } from '../../../../src/compute/data/tokenizers/byte-tokenizer.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { AnswerText, type TextChunk } from '../../../../src/serve/answer/answer-text.ts'
 
 /** The parts of an answer whose tokens are the bytes of a text. */

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
 import { Sureness } from '../../../../src/serve/escalation/sureness.ts'
 
 const curve = { margins: [0, 1], agreement: [0.2, 0.9], least: [0, 0.25, 0.5, 0.75, 1] }

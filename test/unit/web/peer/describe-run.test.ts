@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import test from 'ava'
-import { shippedTokenizer } from '../../../../src/compute/data/shipped-files.ts'
+import { shippedTokenizer } from '../../../../src/compute/data/paths/shipped-files.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { describeRun, obstacleOf } from '../../../../src/web/peer/describe-run.ts'
 

@@ -1,5 +1,5 @@
 import test from 'ava'
-import * as node from '../../../../src/core/next-turn.ts'
+import * as node from '../../../../src/core/time/next-turn.ts'
 import * as browser from '../../../../src/web/ports/next-turn.ts'
 
 for (const [place, { nextTurn }] of Object.entries({ node, browser })) {

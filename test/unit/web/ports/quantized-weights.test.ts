@@ -1,9 +1,9 @@
 import test from 'ava'
 import { ModelSession } from '../../../../src/compute/engine/model-session.ts'
 import { ModelWriter } from '../../../../src/compute/engine/onnx/model-writer.ts'
-import { layoutParameters } from '../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { random } from '../../../../src/core/random.ts'
+import { random } from '../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
 import { QuantizedWeights } from '../../../../src/web/ports/quantized-weights.ts'
 
 const [inputs, outputs, rows] = [64, 48, 3]

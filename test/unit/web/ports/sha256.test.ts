@@ -1,5 +1,5 @@
 import test from 'ava'
-import * as node from '../../../../src/core/sha256.ts'
+import * as node from '../../../../src/core/bytes/sha256.ts'
 import * as browser from '../../../../src/web/ports/sha256.ts'
 
 test('a page hashes as Node does', t => {

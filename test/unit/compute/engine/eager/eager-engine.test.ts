@@ -4,9 +4,9 @@ import { eagerEngine } from '../../../../../src/compute/engine/eager/eager-engin
 import { mlp } from '../../../../../src/compute/models/mlp.ts'
 import type { Model } from '../../../../../src/compute/models/model.ts'
 import { MurmurError } from '../../../../../src/core/errors.ts'
-import { layoutParameters } from '../../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../../src/core/parameters.ts'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../../src/core/vectors/parameters.ts'
 
 // tfjs has one active backend for the process: these tests must not overlap.
 const serial = test.serial

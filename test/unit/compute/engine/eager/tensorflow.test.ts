@@ -10,8 +10,8 @@ import { eagerEngine } from '../../../../../src/compute/engine/eager/eager-engin
 import { loadTensorflow } from '../../../../../src/compute/engine/eager/tensorflow.ts'
 import { mlp } from '../../../../../src/compute/models/mlp.ts'
 import { MurmurError } from '../../../../../src/core/errors.ts'
-import { layoutParameters } from '../../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../../src/core/parameters.ts'
+import { layoutParameters } from '../../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../../src/core/vectors/parameters.ts'
 
 /**
  * Replacements for tfjs-node, because libtensorflow is not available everywhere. They load like tfjs-node, call the

@@ -8,8 +8,8 @@ import { gpt } from '../../../../../src/compute/models/gpt.ts'
 import { zeros } from '../../../../../src/compute/models/initialize.ts'
 import { mlp } from '../../../../../src/compute/models/mlp.ts'
 import type { Model } from '../../../../../src/compute/models/model.ts'
-import { createArena } from '../../../../../src/core/arena.ts'
-import { layoutModel } from '../../../../../src/core/expert-layout.ts'
+import { layoutModel } from '../../../../../src/core/model/shard-layout.ts'
+import { createArena } from '../../../../../src/core/vectors/arena.ts'
 
 async function clipped(model: Model, examples: number) {
   const layout = layoutModel(model.parameters, 1)

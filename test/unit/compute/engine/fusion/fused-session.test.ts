@@ -8,9 +8,9 @@ import { optimize } from '../../../../../src/compute/engine/optimize.ts'
 import type { Bindings } from '../../../../../src/compute/engine/session.ts'
 import { traceTraining } from '../../../../../src/compute/engine/training-graph.ts'
 import { gpt } from '../../../../../src/compute/models/gpt.ts'
-import { layoutParameters } from '../../../../../src/core/layout.ts'
-import { sharedFloats } from '../../../../../src/core/parameters.ts'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../../src/core/model/layout.ts'
+import { sharedFloats } from '../../../../../src/core/vectors/parameters.ts'
 import { randomGraph } from '../../../../support/random-graph.ts'
 
 const oneThread = { provider: 'cpu', threads: 1 } as const

@@ -8,7 +8,7 @@ import { activationBytes } from '../../../../../src/compute/engine/liveness.ts'
 import { optimize } from '../../../../../src/compute/engine/optimize.ts'
 import { traceTraining } from '../../../../../src/compute/engine/training-graph.ts'
 import { type GptInit, gpt } from '../../../../../src/compute/models/gpt.ts'
-import { layoutParameters } from '../../../../../src/core/layout.ts'
+import { layoutParameters } from '../../../../../src/core/model/layout.ts'
 
 async function stepOf({ model: init, batch }: { model: GptInit; batch: number }): Promise<Graph> {
   const model = gpt(init)

@@ -2,8 +2,8 @@ import test from 'ava'
 import { GraphBuilder } from '../../../../../src/compute/engine/builder.ts'
 import { openFusedSession } from '../../../../../src/compute/engine/fusion/fused-session.ts'
 import { workspaceOf } from '../../../../../src/compute/engine/fusion/workspace.ts'
-import { collectGarbage } from '../../../../../src/core/collect-garbage.ts'
-import { nextTurn } from '../../../../../src/core/next-turn.ts'
+import { collectGarbage } from '../../../../../src/core/machine/collect-garbage.ts'
+import { nextTurn } from '../../../../../src/core/time/next-turn.ts'
 
 // In a file of its own, because any other open session would keep the workspace.
 test('a released session does not keep the workspace', async t => {

@@ -7,9 +7,9 @@ import { llama } from '../../../../../src/compute/models/llama.ts'
 import type { Model } from '../../../../../src/compute/models/model.ts'
 import { cutStages } from '../../../../../src/compute/models/stages.ts'
 import { initialParameters } from '../../../../../src/compute/trainer/assemble-trainer.ts'
-import { createArena } from '../../../../../src/core/arena.ts'
-import { layoutParameters } from '../../../../../src/core/layout.ts'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
+import { layoutParameters } from '../../../../../src/core/model/layout.ts'
+import { createArena } from '../../../../../src/core/vectors/arena.ts'
 
 const sizes = { layers: 4, width: 32, heads: 4, context: 16, vocabulary: 64 }
 const models = {

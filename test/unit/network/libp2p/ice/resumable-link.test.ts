@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
 import { ResumableLink } from '../../../../../src/network/libp2p/ice/resumable-link.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 

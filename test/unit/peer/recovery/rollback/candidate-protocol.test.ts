@@ -1,5 +1,5 @@
 import test from 'ava'
-import { systemClock as clock } from '../../../../../src/core/clock.ts'
+import { systemClock as clock } from '../../../../../src/core/time/clock.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import { request } from '../../../../../src/network/request.ts'
 import {

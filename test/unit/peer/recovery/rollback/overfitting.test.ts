@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
 import { Overfitting } from '../../../../../src/peer/recovery/rollback/overfitting.ts'
 
 const falling = (i: number): number => 3 * 0.9 ** i

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
 import { type ExpertTrainer, shareExperts } from '../../../../../src/peer/shards/copies/share-experts.ts'
 
 const TIMEOUT = 10

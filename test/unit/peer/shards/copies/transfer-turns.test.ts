@@ -1,6 +1,6 @@
 import test from 'ava'
-import { abortable } from '../../../../../src/core/abortable.ts'
-import { VirtualTime } from '../../../../../src/core/virtual-time.ts'
+import { abortable } from '../../../../../src/core/time/deadline.ts'
+import { VirtualTime } from '../../../../../src/core/time/virtual-time.ts'
 import { TransferTurns } from '../../../../../src/peer/shards/copies/transfer-turns.ts'
 
 const { signal } = new AbortController()

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { sharedFloats } from '../../../../../src/core/parameters.ts'
-import type { StageHost, StageLink } from '../../../../../src/core/stage-host.ts'
+import type { StageHost, StageLink } from '../../../../../src/core/model/shard-host.ts'
+import { sharedFloats } from '../../../../../src/core/vectors/parameters.ts'
 import { weighSlices, weighStage } from '../../../../../src/peer/shards/hosting/weighted-calls.ts'
 
 const { signal } = new AbortController()

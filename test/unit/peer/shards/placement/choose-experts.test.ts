@@ -1,6 +1,6 @@
 import test from 'ava'
-import { systemClock } from '../../../../../src/core/clock.ts'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
+import { systemClock } from '../../../../../src/core/time/clock.ts'
 import { Membership } from '../../../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import type { Transport } from '../../../../../src/network/transport.ts'

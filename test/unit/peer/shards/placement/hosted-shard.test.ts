@@ -1,5 +1,5 @@
 import test from 'ava'
-import { systemClock } from '../../../../../src/core/clock.ts'
+import { systemClock } from '../../../../../src/core/time/clock.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import { ExpertAssignments } from '../../../../../src/peer/shards/placement/assign-experts.ts'
 import { chooseShard } from '../../../../../src/peer/shards/placement/hosted-shard.ts'

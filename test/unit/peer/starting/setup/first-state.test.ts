@@ -2,8 +2,8 @@ import test from 'ava'
 import { createModel } from '../../../../../src/compute/models/registry.ts'
 import { cutSlices } from '../../../../../src/compute/models/slices.ts'
 import type { Trainer, TrainerState } from '../../../../../src/compute/trainer/trainer.ts'
-import { sharedFloats } from '../../../../../src/core/parameters.ts'
-import { layoutSplitShard } from '../../../../../src/core/split-layout.ts'
+import { layoutSplitShard } from '../../../../../src/core/model/shard-layout.ts'
+import { sharedFloats } from '../../../../../src/core/vectors/parameters.ts'
 import { fittedState } from '../../../../../src/peer/starting/setup/first-state.ts'
 
 test('a peer that takes over another slice does not begin with the values of its former one', async t => {

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { PeerHealth } from '../../../../../src/cli/peer-health.ts'
-import { VirtualTime } from '../../../../../src/core/virtual-time.ts'
+import { PeerHealth } from '../../../../../src/cli/sessions/peer-health.ts'
+import { VirtualTime } from '../../../../../src/core/time/virtual-time.ts'
 import { cpuThrottle } from '../../../../../src/peer/training/limits/cpu-throttle.ts'
 import { parseHours } from '../../../../../src/peer/training/limits/hours.ts'
 import { openLimits } from '../../../../../src/peer/training/limits/open-limits.ts'

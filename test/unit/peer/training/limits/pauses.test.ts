@@ -1,5 +1,5 @@
 import test from 'ava'
-import { consensusDistance } from '../../../../../src/core/vector.ts'
+import { consensusDistance } from '../../../../../src/core/vectors/vector.ts'
 import { tinySpecification } from '../../../../support/swarm-in-process.ts'
 import { processFolder, tinyTextFile } from '../../../../support/tiny-text.ts'
 import { trainVirtualSwarm, type VirtualSwarm, type VirtualSwarmInit } from '../../../../support/virtual-swarm.ts'

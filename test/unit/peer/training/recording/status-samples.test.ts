@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { TelemetryEvent } from '../../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../../src/core/events/telemetry.ts'
 import type { Status } from '../../../../../src/network/membership/status.ts'
 import { StatusSamples } from '../../../../../src/peer/training/recording/status-samples.ts'
 

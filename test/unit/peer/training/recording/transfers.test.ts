@@ -1,6 +1,6 @@
 import test from 'ava'
-import type { Role } from '../../../../../src/core/protocols.ts'
-import type { TelemetryEvent } from '../../../../../src/core/telemetry.ts'
+import type { TelemetryEvent } from '../../../../../src/core/events/telemetry.ts'
+import type { Role } from '../../../../../src/core/mesh/protocols.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import { request } from '../../../../../src/network/request.ts'
 import { type Channel, receiveChunks } from '../../../../../src/network/transport.ts'

@@ -1,7 +1,6 @@
 import test from 'ava'
-import { reportPage } from '../../../../../src/cli/report/report-page.ts'
-import { reportText } from '../../../../../src/cli/report/report-tables.ts'
-import type { ReportedSite, Score } from '../../../../../src/core/run-report.ts'
+import { reportText } from '../../../../../src/cli/results/report-tables.ts'
+import type { ReportedSite, Score } from '../../../../../src/core/events/run-report.ts'
 import { decodeLayout } from '../../../../../src/peer/ending/keeping/kept-layout.ts'
 import { verdictOf } from '../../../../../src/peer/ending/verdict.ts'
 import { siteReport } from '../../../../../src/peer/member/site-report.ts'
@@ -13,6 +12,7 @@ import { Validation } from '../../../../../src/peer/training/report/validation.t
 import { parseEvent } from '../../../../../src/run/records/read-events.ts'
 import { reportTable } from '../../../../../src/run/records/report-table.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
+import { reportPage } from '../../../../../src/tasks/report/report-page.ts'
 
 const score = (loss: number, right: number, count: number): Score => ({
   loss,

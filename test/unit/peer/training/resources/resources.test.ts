@@ -1,5 +1,5 @@
 import test from 'ava'
-import { random } from '../../../../../src/core/random.ts'
+import { random } from '../../../../../src/core/math/random.ts'
 import type { LinksInit } from '../../../../../src/network/simulation/links.ts'
 import type { Transport } from '../../../../../src/network/transport.ts'
 import { askForResources } from '../../../../../src/peer/training/resources/resources-protocol.ts'

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { silentTelemetry } from '../../../../../src/core/telemetry.ts'
+import { silentTelemetry } from '../../../../../src/core/events/telemetry.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import { openRunModels } from '../../../../../src/peer/transfer/models/run-models.ts'
 import { runPaths } from '../../../../../src/run/checkpoint/run-directory.ts'

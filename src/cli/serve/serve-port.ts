@@ -1,2 +1,0 @@
-/** The default port on which a model is served. */
-export const SERVE_PORT = 8788

@@ -1,0 +1,12 @@
+/** The memory of an array as bytes, without a copy. */
+export function rawBytes(array: ArrayBufferView): Uint8Array {
+  return new Uint8Array(array.buffer, array.byteOffset, array.byteLength)
+}
+
+/**
+ * Frees bytes that have a buffer of their own, and leaves them empty. The next chunk of a transfer then gets memory that is in the cache, and no
+ * garbage piles up.
+ */
+export function freeBytes({ buffer, length }: Uint8Array): void {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0)
+}

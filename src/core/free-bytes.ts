@@ -1,7 +1,0 @@
-/**
- * Frees bytes that have a buffer of their own, and leaves them empty. The next chunk of a transfer then gets memory that is in the cache, and no
- * garbage piles up.
- */
-export function freeBytes({ buffer, length }: Uint8Array): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0)
-}

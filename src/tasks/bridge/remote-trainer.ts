@@ -1,0 +1,419 @@
+import { readSync, writeSync } from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { discard } from '../../core/debug-log.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { abortable } from '../../core/time/deadline.ts'
+import { Semaphore } from '../../core/time/semaphore.ts'
+import type { Moments, SumName, SumOutcome } from '../../core/vectors/parameters.ts'
+import type {
+  ExternalEvaluation,
+  ExternalStep,
+  ExternalTrainer,
+  LoopListener,
+} from '../../peer/external/external-trainer.ts'
+import type { LoopNews, LoopNotes } from '../../peer/member/vitals.ts'
+import { elements } from '../../pretrained/huggingface/safetensors.ts'
+import type { Frames } from './frames.ts'
+import {
+  type AnnouncedTrainer,
+  clientMessageSchema,
+  MAX_SHARED,
+  MAX_VALUES,
+  type OptimizerNews,
+  type PeerRequest,
+} from './protocol.ts'
+
+/** The fewest values that go through shared memory. Fewer cross the socket just as fast. */
+const LEAST_SHARED = 2 ** 14
+
+interface Values {
+  into?: Float32Array
+  sent?: Float32Array
+}
+
+type Steps = Parameters<ExternalTrainer['run']>[0]
+
+interface Running extends Steps {
+  onStep(step: ExternalStep): void
+  end(): void
+}
+
+/**
+ * The peer's proxy for the training loop of the program that started this process, such as a PyTorch script. It turns
+ * calls into the messages of docs/reference/external-trainers.md. Optional methods exist only if the program has
+ * announced that it supports them.
+ */
+export class RemoteTrainer implements ExternalTrainer {
+  readonly tensors: ExternalTrainer['tensors']
+  readonly constants: ExternalTrainer['constants']
+  readonly fixed: ExternalTrainer['fixed']
+  readonly labels: ExternalTrainer['labels']
+  readonly features: ExternalTrainer['features']
+  readonly tokens: ExternalTrainer['tokens']
+  readonly chatTemplate: ExternalTrainer['chatTemplate']
+  readonly settings: ExternalTrainer['settings']
+  readonly unsaved: ExternalTrainer['unsaved']
+  readonly baseConfig: ExternalTrainer['baseConfig']
+  readonly backend: ExternalTrainer['backend']
+  readonly base: ExternalTrainer['base']
+  readonly totalParameters: ExternalTrainer['totalParameters']
+  readonly progress: ExternalTrainer['progress']
+  readonly evaluate: ExternalTrainer['evaluate']
+  readonly evaluatesFirst: ExternalTrainer['evaluatesFirst']
+  readonly plan: ExternalTrainer['plan']
+  readonly rounded: AnnouncedTrainer['rounded']
+  readonly gradients: ExternalTrainer['gradients']
+  readonly readMoment: ExternalTrainer['readMoment']
+  readonly addMoment: ExternalTrainer['addMoment']
+  readonly scaleSteps: ExternalTrainer['scaleSteps']
+  readonly recover: ExternalTrainer['recover']
+  readonly onMoments: ExternalTrainer['onMoments']
+  readonly siteState: ExternalTrainer['siteState']
+  readonly onCheckpoint: ExternalTrainer['onCheckpoint']
+  readonly stepsWhenReady = true
+  /** Called when the program withdraws its site for good. */
+  onLeave: (() => Promise<void>) | undefined
+  readonly #frames: Frames
+  readonly #lost = new AbortController()
+  /** Fires when the loop has ended without the final mean, and so answers nothing that waits for the end of a step. */
+  readonly #stopped = new AbortController()
+  readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
+  #peer: LoopListener | undefined
+  /** Everything that the loop has noted about itself. Notes may come before the peer has opened the run. */
+  readonly #notes: LoopNotes = {}
+  /** Counts the models that the loop was given. What it says about an earlier one is out of date. */
+  #model = 0
+  /** The pending news for the optimizer. It is present while the loop is being given another model. */
+  #replacing: OptimizerNews | undefined
+  /** The loop's step, as far as the peer knows. It is undefined until the peer is ready. */
+  #step: number | undefined
+  /** The last step that the loop has reported since `run` was called, which may be after that has resolved. */
+  #made: number | undefined
+  #isSecure = false
+  /** The client's shared memory, which one request uses at a time. */
+  readonly #memory: FileHandle | undefined
+  readonly #sharing = new Semaphore(1)
+  #nextId = 0
+  #running: Running | undefined
+  #isFinished = false
+  #gradient: Float32Array | undefined
+
+  /** @param onStop called when the program asks the peer to leave without the final mean */
+  constructor(frames: Frames, announced: AnnouncedTrainer, onStop: () => void, memory?: FileHandle) {
+    this.#memory = memory
+    this.#frames = frames
+    this.tensors = announced.tensors
+    this.constants = announced.constants
+    this.fixed = announced.fixed
+    this.labels = announced.labels
+    this.features = announced.features
+    this.tokens = announced.tokens
+    this.chatTemplate = announced.chatTemplate
+    this.settings = announced.settings
+    this.unsaved = announced.unsaved
+    this.baseConfig = announced.baseConfig
+    this.backend = announced.backend
+    this.base = announced.base
+    this.totalParameters = announced.totalParameters
+    this.progress = announced.progress
+    this.evaluatesFirst = announced.evaluatesFirst
+    this.plan = announced.plan
+    this.rounded = announced.rounded
+    this.gradients = announced.gradients
+    if (announced.recovers) {
+      this.recover = () => this.#replace({ reset: true })
+      this.onMoments = momentSteps => this.#replace({ momentSteps })
+    }
+    if (announced.keepsState) {
+      // A request fails only when the program is gone, which `lost` reports.
+      const ask = async (request: PeerRequest): Promise<void> => void (await this.#ask(request).catch(() => {}))
+      // `load` does not wait for the reply: the loop answers only once it is ready, which a rollback may precede.
+      this.siteState = {
+        save: folder => ask({ type: 'save-state', folder }),
+        load: async folder => void ask({ type: 'load-state', folder }),
+      }
+    }
+    if (announced.checkpoints) this.onCheckpoint = (...checkpoint) => this.#checkpoint(...checkpoint)
+    if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
+    if (announced.addsMoments) this.addMoment = (...change) => this.#addMoment(...change)
+    if (announced.scalesSteps) this.scaleSteps = scaling => frames.send({ type: 'scaling', ...scaling })
+    if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
+    this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
+  }
+
+  /** Fires when the program has ended or broken the protocol. */
+  get lost(): AbortSignal {
+    return this.#lost.signal
+  }
+
+  connect(peer: LoopListener): void {
+    this.#peer = peer
+    peer.note(this.#notes)
+  }
+
+  async read(start: number, values: Float32Array): Promise<void> {
+    for (const [offset, into] of this.#chunks(start, values))
+      await this.#ask({ type: 'read', offset, length: into.length }, { into })
+  }
+
+  async add(start: number, delta: Float32Array, scale: number): Promise<void> {
+    for (const [offset, sent] of this.#chunks(start, delta)) await this.#ask({ type: 'add', offset, scale }, { sent })
+  }
+
+  async write(start: number, values: Float32Array): Promise<void> {
+    if (!this.#running && this.#step !== undefined) this.#replace({})
+    for (const [offset, sent] of this.#chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
+  }
+
+  async #readMoment(moment: keyof Moments, start: number, values: Float32Array): Promise<void> {
+    for (const [offset, into] of this.#chunks(start, values))
+      await this.#ask({ type: 'read-moment', moment, offset, length: into.length }, { into })
+  }
+
+  async mixMoment(moment: keyof Moments, start: number, values: Float32Array, share: number): Promise<void> {
+    for (const [offset, sent] of this.#chunks(start, values))
+      await this.#ask({ type: 'mix-moment', moment, offset, share }, { sent })
+  }
+
+  async #addMoment(moment: keyof Moments, start: number, delta: Float32Array): Promise<void> {
+    for (const [offset, sent] of this.#chunks(start, delta))
+      await this.#ask({ type: 'add-moment', moment, offset }, { sent })
+  }
+
+  onFixed(data: Record<string, string>): void {
+    this.#frames.send({ type: 'fixed', data })
+  }
+
+  onNews(news: LoopNews): void {
+    this.#frames.send({ type: 'news', ...news })
+  }
+
+  onReady(...[step, run]: Parameters<NonNullable<ExternalTrainer['onReady']>>): void {
+    this.#isSecure = run?.isSecure === true
+    this.#release(step)
+    this.#frames.send({
+      type: 'ready',
+      step,
+      ...(run?.averagesGradients && { gradients: true }),
+      ...(run?.isSparse && { sparse: true }),
+      ...(run?.isPairwise && this.recover && { pairwise: true }),
+      ...(run?.isSecure && { secure: true }),
+    })
+  }
+
+  /**
+   * Tells the loop to hold while its model is replaced, so that it does not train on half of one. `#release` ends that.
+   */
+  #replace(news: OptimizerNews): void {
+    if (!this.recover) return
+    if (!this.#replacing) this.#frames.send({ type: 'hold', id: ++this.#model })
+    this.#replacing = { ...this.#replacing, ...news }
+  }
+
+  /**
+   * Tells a held loop that its new model is complete. Unless the peer has moved the step, the loop goes on from its
+   * own, which may be a little ahead.
+   */
+  #release(step: number): void {
+    const hasMoved = (this.#step ?? step) !== step
+    if (hasMoved) this.#replace({})
+    if (this.#replacing)
+      this.#frames.send({ type: 'model', id: this.#model, ...(hasMoved && { step }), ...this.#replacing })
+    this.#replacing = undefined
+    this.#step = step
+  }
+
+  async run(steps: Steps, onStep: Running['onStep'], signal: AbortSignal): Promise<void> {
+    if (this.#isFinished || signal.aborted) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const end = (): void => {
+      this.#running = undefined
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    signal.addEventListener('abort', end)
+    this.#release(steps.from)
+    this.#made = undefined
+    this.#running = { ...steps, onStep, end }
+    this.#permit(steps.until)
+    await abortable(promise, this.lost)
+  }
+
+  /**
+   * Asks the loop to rest soon. Only a loop that `recovers` listens between its steps; any other rests at the end of
+   * its `run`.
+   */
+  pause(): void {
+    if (this.recover && this.#running) this.#shorten(this.#running).catch(() => {}) // `lost` reports the failure
+  }
+
+  /**
+   * Lowers the step limit of a run to just ahead of the loop. The loop may pass a new limit before it hears of it. It
+   * has heard when it answers a later request, and the next step may be under way by then, so the limit holds if it is
+   * still two steps ahead. Otherwise this tries again with twice the margin.
+   */
+  async #shorten(running: Running): Promise<void> {
+    for (let margin = 2; running === this.#running; margin *= 2) {
+      const until = Math.min(running.until, this.#step! + margin)
+      this.#permit(until)
+      if (until === running.until) return
+      await this.read(0, new Float32Array(1))
+      if (this.#step! + 2 > until) continue
+      running.until = until
+      return
+    }
+  }
+
+  async halt(signal: AbortSignal): Promise<number | undefined> {
+    if (this.onCheckpoint && this.recover && !this.#stopped.signal.aborted) {
+      this.#replace({})
+      await abortable(this.#askLoop({ type: 'rest' }), signal).catch(discard('waiting for the end of a step'))
+    }
+    return this.#made
+  }
+
+  async #checkpoint(step: number, { isReplaced }: { isReplaced: boolean }): Promise<void> {
+    // The loop must first give its optimizer the state that goes with the new model.
+    if (isReplaced && !this.#isFinished) this.#release(step)
+    await this.#askLoop({ type: 'checkpoint', step })
+  }
+
+  /** Sends a request, and waits for the reply. Also resolves when the loop has stopped or died. */
+  async #askLoop(request: PeerRequest): Promise<void> {
+    await abortable(this.#ask(request), this.#stopped.signal).catch(discard('asking the loop'))
+  }
+
+  #permit(until: number): void {
+    this.#frames.send({
+      type: 'run',
+      until: until === Infinity ? null : until,
+      ...(this.recover && { model: this.#model }),
+    })
+  }
+
+  /**
+   * Replaces the loop's gradient by the average of all sites. The loop waits for the answer, so it also gets one when
+   * training is over. In a secure run its gradient then becomes zero.
+   */
+  async #average(id: number, name: SumName | undefined): Promise<void> {
+    const outcomes: SumOutcome[] = []
+    const average =
+      this.#running?.averageGradient ?? (this.#isSecure && (async (own: Float32Array) => void own.fill(0)))
+    if (average) {
+      this.#gradient ??= new Float32Array(this.tensors.reduce((sum, { shape }) => sum + elements(shape), 0))
+      for (const [offset, into] of this.#chunks(0, this.#gradient))
+        await this.#ask({ type: 'read-gradient', offset, length: into.length }, { into })
+      await average(this.#gradient, { name, onOutcome: outcome => outcomes.push(outcome) })
+      for (const [offset, sent] of this.#chunks(0, this.#gradient))
+        await this.#ask({ type: 'write-gradient', offset }, { sent })
+    }
+    this.#frames.send({ type: 'averaged', id, ...(outcomes[0]?.isSkipped && { skipped: true }) })
+  }
+
+  #note(notes: LoopNotes): void {
+    Object.assign(this.#notes, notes)
+    this.#peer?.note(notes)
+  }
+
+  /**
+   * Sends a request with its values, and waits for the reply. Many values go through shared memory, which copies them
+   * once, where the socket copies them three times.
+   */
+  async #ask(request: PeerRequest, { into, sent }: Values = {}): Promise<ExternalEvaluation> {
+    const memory = this.#memory
+    const shared = (into ?? sent)?.length ?? 0
+    if (!memory || shared < LEAST_SHARED) return await this.#send(request, { into, sent })
+    return await this.#sharing.run(async () => {
+      this.lost.throwIfAborted()
+      if (sent) copyThrough(memory, sent, writeSync)
+      const reply = await this.#send({ ...request, shared }, {})
+      if (into) copyThrough(memory, into, readSync)
+      return reply
+    })
+  }
+
+  *#chunks(offset: number, values: Float32Array): Generator<[offset: number, values: Float32Array]> {
+    const most = this.#memory ? MAX_SHARED : MAX_VALUES
+    for (let at = 0; at < values.length; at += most) yield [offset + at, values.subarray(at, at + most)]
+  }
+
+  #send(request: PeerRequest & { shared?: number }, { into, sent }: Values): Promise<ExternalEvaluation> {
+    const id = this.#nextId++
+    const reply = new Promise<ExternalEvaluation>(resolve => this.#awaited.set(id, { into, resolve }))
+    this.#frames.send({ ...request, id }, sent)
+    return abortable(reply, this.lost)
+  }
+
+  async #listen(onStop: () => void): Promise<never> {
+    for (;;) {
+      const message = await this.#frames.receive(clientMessageSchema, message =>
+        message.type === 'reply' ? this.#awaited.get(message.id)?.into : undefined,
+      )
+      switch (message.type) {
+        case 'reply':
+          this.#awaited.get(message.id)?.resolve(message)
+          this.#awaited.delete(message.id)
+          break
+        case 'step':
+          this.#made = message.step
+          if (!this.#running || (message.model ?? this.#model) !== this.#model) break
+          this.#step = message.step
+          this.#running.onStep(message)
+          if (this.#running && message.step >= this.#running.until) this.#running.end()
+          break
+        case 'discard':
+          if (message.model === this.#model) this.#peer?.discard(message.cause)
+          break
+        case 'fingerprint':
+          this.#note({ fingerprint: message.fingerprint })
+          break
+        case 'propose-stop':
+          this.#note({ wantsToStop: true })
+          this.#frames.send({ type: 'proposed' })
+          break
+        case 'follow-steps':
+          this.#note({ followsSteps: true })
+          break
+        case 'lengthens':
+          this.#note({ lengthens: message.lengthens, lengthenedTo: message.steps })
+          break
+        case 'classes':
+          this.#note({ classes: message.classes })
+          break
+        case 'private':
+          this.#note({ isPrivate: true })
+          break
+        case 'gradient':
+          this.#average(message.id, message.name).catch((error: unknown) => this.#lost.abort(error))
+          break
+        case 'finish':
+          this.#isFinished = true
+          this.#running?.end()
+          break
+        case 'leave':
+          await this.onLeave?.()
+          break
+        case 'stop':
+          this.#stopped.abort('the loop has stopped')
+          onStop()
+      }
+    }
+  }
+}
+
+/**
+ * Copies values to or from the shared memory. It blocks, because a request's values take a few milliseconds, so waking
+ * another thread for them would not pay.
+ */
+function copyThrough(
+  { fd }: FileHandle,
+  values: Float32Array,
+  copy: (fd: number, bytes: Uint8Array, offset: number, length: number, position: number) => number,
+): void {
+  for (let at = 0, count = 0; at < values.byteLength; at += count) {
+    count = copy(fd, rawBytes(values), at, values.byteLength - at, at)
+    if (count === 0)
+      throw new MurmurError({ code: 'MESSAGE_INVALID', message: "The training program's shared memory is too short" })
+  }
+}

@@ -1,0 +1,27 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { isLocked } from '../../core/files/file-lock.ts'
+import type { Announcer } from '../../peer/rounds/announcer.ts'
+import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import type { TaskContext } from '../context.ts'
+
+/**
+ * Asks the sites that are enrolled for rounds for their states, until `resources` are disposed of.
+ * @returns undefined unless the directory is an organizer's, and no running process in it already hears the sites
+ */
+export async function askSites(
+  { signal }: TaskContext,
+  directory: string,
+  hearMs: number,
+  resources: AsyncDisposableStack,
+): Promise<Announcer | undefined> {
+  const paths = runPaths(directory)
+  if (hearMs === 0 || !existsSync(join(directory, 'enrolled.json'))) return undefined
+  const { readEnrolment, stayLock } = await import('../../peer/rounds/enrolment.ts')
+  if ((await isLocked(paths.lock, signal)) || (await isLocked(stayLock(paths), signal))) return undefined
+  // A user who may not read the keys still gets the stored states.
+  const enrolment = await readEnrolment(paths).catch(() => undefined)
+  if (!enrolment?.key) return undefined
+  const { visitSites } = await import('../../peer/rounds/organize.ts')
+  return await visitSites({ paths, enrolment, hearMs }, resources, signal)
+}

@@ -1,0 +1,24 @@
+// Own process: the test replaces timers.
+import { mock } from 'node:test'
+import test from 'ava'
+import { plainView } from '../../../../src/cli/terminal/peer-view.ts'
+import { systemClock } from '../../../../src/core/time/clock.ts'
+import { stepEvent } from '../../run/records/events.ts'
+
+for (const shape of ['peer', 'swarm'] as const)
+  test.serial(`a ${shape}'s log has a warning once, and says when a later problem is over`, t => {
+    mock.timers.enable({ apis: ['setInterval'] })
+    mock.method(systemClock, 'now', () => 0)
+    t.teardown(() => mock.reset())
+    const lines: string[] = []
+    const view = plainView(line => lines.push(line), { shape })
+    const { by, time } = stepEvent({})
+    view.write({ type: 'warning', reason: 'relayed', message: 'Look', by, time })
+    for (const [i, loss] of [1, Number.NaN, 1].entries()) {
+      view.write(stepEvent({ step: i + 1, time: time + 1000 * i, loss }))
+      mock.timers.tick(1000)
+    }
+    view.stop()
+    const news = lines.filter(line => /warn|Loss not/i.test(line))
+    t.regex(news.join('\n'), /^.*warning: Look\nLoss not finite.*\nRunning; .* warned earlier$/)
+  })
