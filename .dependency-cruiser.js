@@ -29,18 +29,40 @@ const PEER_FLOORS = [
   ['orders'],
 ]
 
-const filesOf = folders => `^src/peer/(${folders.join('|')})/[^/]+$`
+/** The floors of the other ordered folders, likewise. */
+const FLOORS = {
+  peer: PEER_FLOORS,
+  cli: [['terminal'], ['results'], ['options'], ['sessions'], ['commands']],
+  tasks: [
+    ['models', 'facts', 'inspect', 'bench', 'bridge', 'doctor', 'demo'],
+    ['data', 'chaos', 'export', 'shrink', 'snapshot'],
+    ['evaluate', 'plan'],
+    ['compare'],
+    ['report', 'rounds'],
+  ],
+}
 
-const peerFloors = PEER_FLOORS.flatMap((floor, level) =>
-  floor.map(folder =>
-    arrow(
-      `peer-floor-of-${folder}`,
-      { path: filesOf([folder]) },
-      { path: '^src/peer/', pathNot: filesOf([folder, ...PEER_FLOORS.slice(0, level).flat()]) },
-      'Move what both need to a lower floor, or let LocalSite pass a callback down.',
+/** The files at the top of `tasks` are what all its folders share, so they stand below them instead. */
+const filesOf = (top, folders) => `^src/${top}/((${folders.join('|')})/)${top === 'tasks' ? '?' : ''}[^/]+$`
+
+const floorRules = Object.entries(FLOORS).flatMap(([top, floors]) => [
+  ...floors.flatMap((floor, level) =>
+    floor.map(folder =>
+      arrow(
+        `${top}-floor-of-${folder}`,
+        { path: `^src/${top}/${folder}/[^/]+$` },
+        { path: `^src/${top}/`, pathNot: filesOf(top, [folder, ...floors.slice(0, level).flat()]) },
+        'Move what both need to a lower floor, or pass a callback down.',
+      ),
     ),
   ),
-)
+  arrow(
+    `${top}-folder-has-a-floor`,
+    { path: `^src/${top}/.+/`, pathNot: filesOf(top, floors.flat()) },
+    {},
+    'Add the new folder to its floors here, and to ARCHITECTURE.md.',
+  ),
+])
 
 export default {
   forbidden: [
@@ -81,7 +103,7 @@ export default {
       'stored-run-knows-no-live-peer',
       { path: '^src/run/' },
       {
-        path: '^src/(?!core/|compute/|pretrained/|run/|exchange/(averager|averaging/registry)\\.ts$|network/(access/|(messages|transport|membership/membership)\\.ts$))',
+        path: '^src/(?!core/|compute/|pretrained/|run/|exchange/(averager|algorithms/registry)\\.ts$|network/(access/|(messages|transport|membership/membership)\\.ts$))',
       },
       'A run on disk takes only settings, keys and types from exchange and network, and nothing from peer.',
     ),
@@ -91,12 +113,15 @@ export default {
       { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|run/|peer/)' },
       'peer composes compute, exchange and network, and imports no user interface.',
     ),
-    ...peerFloors,
+    ...floorRules,
+    arrow('tasks-top-is-the-ground', { path: '^src/tasks/[^/]+$' }, { path: '^src/tasks/.+/' }, ''),
+    arrow('tasks-by-the-cli', { path: '^src/(?!cli/|tasks/)' }, { path: '^src/tasks/' }, ''),
+    arrow('commander-in-the-cli', { path: '^src/(?!cli/)' }, { path: 'node_modules/commander/' }, ''),
     arrow(
-      'peer-folder-has-a-floor',
-      { path: '^src/peer/.+/', pathNot: filesOf(PEER_FLOORS.flat()) },
-      {},
-      'Add the new folder to PEER_FLOORS, and to the picture in ARCHITECTURE.md.',
+      'algorithms-stand-on-their-machinery',
+      { path: '^src/exchange/(?!algorithms/)' },
+      { path: '^src/exchange/algorithms/' },
+      'An algorithm is built from the other folders of exchange, which know none.',
     ),
     arrow(
       'local-site-stays-in-the-life',
@@ -110,7 +135,12 @@ export default {
       { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|run/|peer/|experiment/)' },
       'experiment stands on peer and knows no user interface.',
     ),
-    arrow('experiment-by-the-cli', { path: '^src/(?!cli/|experiment/|index\\.ts$)' }, { path: '^src/experiment/' }, ''),
+    arrow(
+      'experiment-by-the-cli',
+      { path: '^src/(?!cli/|tasks/|experiment/|index\\.ts$)' },
+      { path: '^src/experiment/' },
+      '',
+    ),
     arrow(
       'dashboard-observes',
       { path: '^src/dashboard/' },
@@ -130,7 +160,7 @@ export default {
     arrow(
       'api-is-types',
       { path: '^src/dashboard/api/' },
-      { path: '^src/(?!core/(telemetry|exchange-counts|data-unit)\\.ts$|dashboard/api/)' },
+      { path: '^src/(?!core/events/(telemetry|exchange-counts|data-unit)\\.ts$|dashboard/api/)' },
       '',
     ),
     arrow(
@@ -169,7 +199,7 @@ export default {
     arrow(
       'libp2p-transport-by-the-launcher',
       {
-        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(connection/open-transport|connection/member-transport|observe)\\.ts$|experiment/real/site-starts\\.ts$|cli/|index\\.ts$)',
+        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(connection/open-transport|connection/member-transport|observe)\\.ts$|experiment/real/site-starts\\.ts$|cli/|tasks/|index\\.ts$)',
       },
       { path: '^src/network/libp2p/' },
       'Generating, exporting, evaluating and simulating must not load libp2p, half of all modules.',
@@ -177,7 +207,7 @@ export default {
     arrow(
       'launcher-by-the-cli',
       {
-        path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport|rounds/(organize|lead-round|await-round)|orders/(give-order|order-rollback|order-reset))\\.ts$|web/peer/|index\\.ts$)',
+        path: '^src/(?!cli/|tasks/|peer/(launch|answering-peer|connection/open-transport|rounds/(organize|lead-round|await-round)|orders/(give-order|order-rollback|order-reset))\\.ts$|web/peer/|index\\.ts$)',
       },
       {
         path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport|rounds/(organize|lead-round|await-round)|orders/(give-order|order-rollback|order-reset))\\.ts$',
