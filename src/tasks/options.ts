@@ -11,7 +11,7 @@ import type { Override } from '../run/specification/overrides.ts'
 // The options that several tasks share. The command line has a flag of the same name for each.
 
 /** Options of every command that runs a model. */
-export interface EngineOptions {
+interface EngineOptions {
   backend: BackendChoice
   threads?: number
   strict?: boolean

@@ -35,7 +35,7 @@ export async function setUp(t: ExecutionContext, file: keyof typeof FILES, chang
   const base = await storedBase(gguf)
   const config = tinyTrainerConfig(data, {
     model: { kind: 'adapter', rank: 2, alpha: 4, targets: [], context: 100 },
-    optimizer: { kind: 'sgd', learningRate: 0.5, momentum: 0, nesterov: false, weightDecay: 0 },
+    optimizer: { kind: 'sgd', learningRate: 0.5, momentum: 0 },
     gradientClip: 0,
     ...changes,
   })

@@ -44,7 +44,7 @@ export function tinyImagesConfig(folder: string): Partial<TrainerConfig> {
   return {
     model: { kind: 'mlp', hidden: [8] },
     data: { kind: 'images', ...paths, validation: 0.2 },
-    optimizer: { kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: false, weightDecay: 0 },
+    optimizer: { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
   }
 }
 

@@ -5,6 +5,16 @@ import { TypeFacts } from './type-facts.ts'
 
 const ROUTE_METHODS = ['get', 'post', 'put', 'delete', 'all']
 
+/** The files of `cli/sessions` that print for a command of another name. */
+const SESSIONS = {
+  dashboard: /^(serve-dashboard|show-dashboard|show-status)$/,
+  demo: /^(demo-|run-demo)/,
+  lend: /^lend-layers$/,
+  rounds: /^stay$/,
+  serve: /^(answering|join-meshes|open-service|serve-)/,
+  web: /^open-page$/,
+}
+
 /** Only the types that are asked for get checked, which is much cheaper than `tsc`. */
 export function openSource(root: string): ts.Program {
   const { config } = ts.readConfigFile(join(root, 'tsconfig.json'), ts.sys.readFile)
@@ -38,20 +48,22 @@ export function addSourceFacts(surface: Surface, program: ts.Program, earlier?: 
 
   const source = index.fileName.replace(/index\.ts$/, '')
   for (const file of program.getSourceFiles().filter(({ fileName }) => fileName.startsWith(source))) {
-    // The command, or the server.
-    const [owner] = file.fileName
-      .slice(source.length)
-      .replace(/^cli\/(commands\/)?/, '')
-      .split(/[/.]/)
+    const owner = ownerOf(file.fileName.slice(source.length))
     visit(file, node => {
       addName(surface, node)
-      addResult(checker, types, node, owner!)
-      addRoute(surface, checker, types, node, owner!)
+      addResult(checker, types, node, owner)
+      addRoute(surface, checker, types, node, owner)
       if (ts.isInterfaceDeclaration(node) && node.name.text === 'StreamEvents') {
         types.add('route dashboard GET /api/stream ', checker.getTypeAtLocation(node))
       }
     })
   }
+}
+
+/** The command, or the server, by the path of a file below `src/`. */
+function ownerOf(path: string): string {
+  const [name] = path.replace(/^(cli\/\w+|tasks)\//, '').split(/[/.]/)
+  return Object.entries(SESSIONS).find(([, pattern]) => path.startsWith('cli/') && pattern.test(name!))?.[0] ?? name!
 }
 
 function addName(surface: Surface, node: ts.Node): void {
@@ -61,7 +73,7 @@ function addName(surface: Surface, node: ts.Node): void {
 }
 
 function addResult(checker: ts.TypeChecker, types: TypeFacts, node: ts.Node, owner: string): void {
-  if (!isCallOf(node, ['result']) || receiverOf(checker, node) !== 'Output') return
+  if (!isCallOf(node, ['result', 'event']) || !['Output', 'Reporter'].includes(receiverOf(checker, node) ?? '')) return
   const result = checker.getTypeAtLocation(node.arguments[0]!)
   for (const type of result.isUnion() ? result.types : [result]) {
     // Lines with a tag are shared by several commands.
@@ -94,7 +106,7 @@ function isCallOf(node: ts.Node, methods: readonly string[]): node is MethodCall
 /** The class that declares the method, also where the receiver is a `Pick` of it. */
 function receiverOf(checker: ts.TypeChecker, call: MethodCall): string | undefined {
   const parent = checker.getSymbolAtLocation(call.expression)?.declarations?.[0]?.parent
-  return parent && ts.isClassLike(parent) ? parent.name?.text : undefined
+  return parent && (ts.isClassLike(parent) || ts.isInterfaceDeclaration(parent)) ? parent.name?.text : undefined
 }
 
 function visit(node: ts.Node, take: (node: ts.Node) => void): void {

@@ -46,7 +46,7 @@ const fileOf = (run: string): string => join(privateCache('described'), `${run}.
  * Returns the specification of an invitation's run, for a script that builds its model from it. It is fetched under a
  * new identity, which a closed invitation does not admit. A member's script must still resume, so the answer is cached.
  */
-export async function describeRun(invitation: Invitation, signal: AbortSignal): Promise<RunSpecification> {
+async function describeRun(invitation: Invitation, signal: AbortSignal): Promise<RunSpecification> {
   const transport = await visit(invitation)
   try {
     const { specification } = await findRun(transport, invitation, signal)
@@ -71,7 +71,7 @@ const BUFFER_BYTES = 2 ** 18
  * connect to it. All chunks share one buffer, because garbage-collecting a fresh one for every 64 KiB of a large model
  * takes a third of the peer's time.
  */
-export function inheritedSocket(): { socket: Socket; chunks: AsyncIterator<Uint8Array> } {
+function inheritedSocket(): { socket: Socket; chunks: AsyncIterator<Uint8Array> } {
   const input = fstatSync(0)
   // Windows has a duplex pipe instead, for which `isFIFO` is always false.
   const isPipe = process.platform === 'win32' && (input.mode & constants.S_IFMT) === constants.S_IFIFO

@@ -16,10 +16,10 @@ const options = settings(
       unit: 'per step',
       source: 'Sutskever et al. 2013, ICML',
     }),
-    nesterov: z.boolean().default(false).register(keyDocumentation, {
+    nesterov: z.boolean().optional().register(keyDocumentation, {
       description: "Nesterov's momentum, in PyTorch's form.",
     }),
-    weightDecay: z.number().min(0).max(10).default(0).register(keyDocumentation, {
+    weightDecay: z.number().min(0).max(10).optional().register(keyDocumentation, {
       description: 'L2 penalty on matrices, added to the clipped gradient.',
     }),
   },
@@ -32,7 +32,7 @@ const options = settings(
  */
 export const sgd = configurable(
   options,
-  ({ momentum, nesterov, weightDecay }) =>
+  ({ momentum, nesterov, weightDecay = 0 }) =>
     (layout: ParameterLayout): Optimizer => {
       const ranges = decayRanges(layout)
       return {

@@ -15,7 +15,7 @@ export interface ShardLink<Call, Result> {
 }
 
 /** One of several shards of a model, as the rest of its peer sees it: answers the calls of other peers, and calls them. */
-export interface ShardHost<Call, Result> extends ShardLink<Call, Result> {
+interface ShardHost<Call, Result> extends ShardLink<Call, Result> {
   /** The shard's index, counted from 0. The first shard has the training data. */
   readonly index: number
   /** Number of shards. */

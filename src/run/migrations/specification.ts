@@ -69,12 +69,6 @@ function withTodaysData(settings: Settings): Settings {
   return { ...settings, data: isEmpty ? { ...data, paths: [ownPlaceholder('documents')] } : data }
 }
 
-/** Up to release 0.9.0, SGD had neither Nesterov's momentum nor weight decay. */
-function withPlainSgd(settings: Settings): Settings {
-  const isSgd = sectionOf(settings, 'optimizer').kind === 'sgd'
-  return isSgd ? filled(settings, 'optimizer', { nesterov: false, weightDecay: 0 }) : settings
-}
-
 /** Up to release 0.9.0, a run had the lowest version that its keys needed, so its version does not tell its age. */
 const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withPlainMean },
@@ -84,7 +78,6 @@ const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withMaskedAllReduce },
   { upTo: 8, migrate: withPlainMixture },
   { upTo: 8, migrate: withTodaysData },
-  { upTo: 8, migrate: withPlainSgd },
 ]
 
 /** Returns the settings of a stored specification, without its `version`, as today's schema expects them. */

@@ -16,7 +16,7 @@ import { generatePresets } from './generate-presets.ts'
 const BYTES = 256 * 2 ** 20
 
 /** Measures how many bytes a second some threads can read from memory together. */
-export class MemoryBandwidth {
+class MemoryBandwidth {
   readonly #readers: readonly Worker[]
 
   constructor(threads: number) {

@@ -6,10 +6,12 @@ import { examineAddress, examineInvitation } from './examine-invitation.ts'
 import { explainAddress, explainInvitation } from './explain-invitation.ts'
 import type { Finding } from './finding.ts'
 
+type Examined = Awaited<ReturnType<typeof examineInvitation>>
+
 interface InvitationCheck {
   reachable: boolean
-  addresses: readonly object[]
-  member: object | null
+  addresses: Examined['addresses']
+  member: Exclude<Examined['member'], MurmurError> | null
   findings: Finding[]
   /** The error with which `join` would fail. */
   failure?: MurmurError

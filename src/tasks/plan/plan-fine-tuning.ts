@@ -36,7 +36,10 @@ export interface FineTuningPlan {
   kind: 'fine-tuning'
   figures: Pick<PlanInit, 'peers' | 'links'> & {
     fineTuning: RunEstimate &
-      Pick<StepTimes, 'stepMs' | 'stepCpuMs' | 'parameters'> & { totalMs: number; algorithm: string }
+      Pick<StepTimes, 'stepMs' | 'stepCpuMs' | 'parameters'> & {
+        totalMs: number
+        algorithm: RunSpecification['averaging']['algorithm']
+      }
   }
   run: RunSpecification
   description: StepTimes['description']

@@ -33,7 +33,7 @@ export interface StagesPlan {
     Record<'tokensPerSecond' | 'linkLimit', number> & {
       stages: StageFit[]
       links: PlanInit['links']
-      staleness: number | 'auto'
+      staleness: 0 | 1 | 'auto'
     }
   run: RunSpecification
   /** The tokens of a usual example. */

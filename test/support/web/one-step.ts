@@ -14,7 +14,7 @@ export interface FirstStep {
 export async function firstStep(config: TrainerConfig): Promise<FirstStep> {
   const plain: TrainerConfig = {
     ...config,
-    optimizer: { kind: 'sgd', learningRate: RATE, momentum: 0, nesterov: false, weightDecay: 0 },
+    optimizer: { kind: 'sgd', learningRate: RATE, momentum: 0 },
     schedule: { kind: 'constant', warmup: 0 },
     gradientClip: 0,
   }

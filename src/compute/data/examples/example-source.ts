@@ -15,7 +15,7 @@ import { type Conversation, contentHash, readExamples } from './read-examples.ts
 const MOST = { answers: 1000, characters: 100 }
 
 /** Finds the classes of which no example fits the context. */
-export class AnswerTally {
+class AnswerTally {
   /** For each last answer: how many examples have it, whether any fits, and where the first is. */
   #answers: Map<string, { count: number; fits: boolean; first: string }> | undefined = new Map()
 

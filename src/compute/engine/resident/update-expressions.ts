@@ -98,7 +98,7 @@ function muon(options: Moments): Expression {
   }
 }
 
-function sgd({ momentum, nesterov, weightDecay }: Extract<OptimizerConfig, { kind: 'sgd' }>): Expression {
+function sgd({ momentum, nesterov, weightDecay = 0 }: Extract<OptimizerConfig, { kind: 'sgd' }>): Expression {
   return {
     scalars: ['rate'],
     at: rate => ({ rate }),

@@ -25,7 +25,7 @@ import type { RunPeerInit, RunRole } from './run-role.ts'
  * @param warning what the trainer has found wrong with the noise, if anything
  * @throws MurmurError `ANSWER_NEEDED`
  */
-export function confirmNoise(warning: string | undefined, privacy: PrivacyOptions | undefined): void {
+function confirmNoise(warning: string | undefined, privacy: PrivacyOptions | undefined): void {
   if (!warning || privacy?.signal === 0) return
   const settings = Object.entries({ ...privacy, signal: 0 }).filter(([, value]) => value !== undefined)
   throw answerNeeded({

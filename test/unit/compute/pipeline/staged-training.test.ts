@@ -125,7 +125,7 @@ test('an exchange between two stale steps moves the predicted weights with the p
     const still = (given: TrainerConfig) =>
       inThread({
         ...given,
-        optimizer: { kind: 'sgd', learningRate: 1e-9, momentum: 0, nesterov: false, weightDecay: 0 },
+        optimizer: { kind: 'sgd', learningRate: 1e-9, momentum: 0 },
       })
     const [first, second] = await ring(t, 2, still, note)
     const delta = first!.allocate(first!.layout.length)

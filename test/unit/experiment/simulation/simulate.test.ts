@@ -158,7 +158,7 @@ test('a model that diverges fails its cell with the reason', async t => {
   const run = {
     ...scenario(gossip).run,
     gradientClip: 0,
-    optimizer: { kind: 'sgd', learningRate: 100, momentum: 0, nesterov: false, weightDecay: 0 } as const,
+    optimizer: { kind: 'sgd', learningRate: 100, momentum: 0 } as const,
   }
   const { status, reason } = await simulate(scenario(gossip, { run }))
   t.is(status, 'failed')

@@ -40,8 +40,6 @@ test('uncommented, another variant is valid', t => {
     kind: 'sgd',
     learningRate: 0.1,
     momentum: 0.9,
-    nesterov: false,
-    weightDecay: 0,
   })
 })
 

@@ -15,7 +15,7 @@ test('a section keeps the defaults of what it does not say, and its kind may go 
     'model: {width: 64}\noptimizer: {kind: sgd}\nschedule: {kind: constant}',
   )
   t.deepEqual(model, { kind: 'gpt', layers: 4, width: 64, heads: 4, context: 64 })
-  t.deepEqual(optimizer, { kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: false, weightDecay: 0 })
+  t.deepEqual(optimizer, { kind: 'sgd', learningRate: 0.1, momentum: 0.9 })
   t.deepEqual(schedule, { kind: 'constant', warmup: 0 })
 })
 
