@@ -93,8 +93,11 @@ export class GradientModel extends AveragedModel {
       const message = `This site's steps will differ from the others', as it lacks their optimizer's state: ${messageOf(cause)}`
       warn(telemetry, 'optimizer-missed', message)
     }
+    // The checksum 0 stands for a new optimizer, which is not sent. This site's own is new only if it has that checksum too.
+    const needsNew = checksum === 0 && this.#checksum !== 0 && !this.c.member.life.hasFinished
     const install = async (): Promise<void> => {
       if (problem) missed(problem)
+      else if (needsNew) await trainer.recover?.()
       else if (bytes && bytes.length > 1) await loadOptimizer(trainer, bytes).catch(missed)
     }
     return { problem, install }
@@ -162,7 +165,8 @@ export class GradientModel extends AveragedModel {
     )
     const wasInAveragingRound = counters.ok > ok
     this.#steppedFrom = wasInAveragingRound ? this.#checksum : undefined
-    this.#checksum = (31 * this.#checksum + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
+    // A gradient of zeros has the fingerprint 0, but changes the optimizer. The 1 makes every such step change the checksum.
+    this.#checksum = (31 * this.#checksum + (fingerprint(sample) % 2 ** 32) + 1) % 2 ** 32
     // Under masks, a failed step moves the model by momentum, and not every site makes it. Sites that still counted each other as
     // level would begin the next one while another fetches their model, and so fail for ever.
     if (wasInAveragingRound !== this.#lockstep.wasInAveragingRound || (this.isMasked && !wasInAveragingRound))
