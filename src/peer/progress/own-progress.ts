@@ -52,8 +52,10 @@ export class OwnProgress {
 
   /** Called when the site holds the swarm's parameters. */
   onJoined(): void {
-    const { plan, ownReport, pace, lateJoin, weights, common } = this.#c
+    const { plan, ownReport, pace, lateJoin, weights, common, log } = this.#c
     ownReport.publish()
+    // A user's loop that restarts must hear that the run is over before it begins a step, which would change the final model.
+    if (plan.cut.aborted || plan.isPastDeadline) log.note({ now: true })
     if (!this.#isResumed && pace.sites !== 'replaceable') lateJoin.onJoined(plan.done)
     weights.onJoined(common.hasAveragingRounds)
   }
