@@ -1,4 +1,5 @@
-import type { ChatTemplate } from '../compute/data/chat/chat-template.ts'
+import { type ChatTemplate, plainChat, type TemplateTokens } from '../compute/data/chat/chat-template.ts'
+import { jinjaChat } from '../compute/data/chat/jinja-chat.ts'
 import type { Tokenizer } from '../compute/data/tokenizers/tokenizer.ts'
 import type { SequenceModel } from '../compute/models/model.ts'
 import type { ModelConfig } from '../compute/models/registry.ts'
@@ -6,6 +7,7 @@ import type { SoftPrompt } from '../compute/models/soft-prompt.ts'
 import type { ParameterLayout } from '../core/model/layout.ts'
 import type { MayHoldExpert } from './expert-mark.ts'
 import type { GenerationSettings } from './generation-settings.ts'
+import { invalidModel } from './invalid-model.ts'
 
 /** A model that continues text, with its weights, tokenizer and chat template, in whichever format it was stored. */
 export interface LanguageModel extends MayHoldExpert {
@@ -36,3 +38,28 @@ export type SpecialTokenIds = Readonly<Partial<Record<'bos' | 'eos' | 'pad' | 'u
 
 /** How a model encodes texts and conversations. */
 export type ModelTokens = Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends' | 'special' | 'generation'>
+
+/** The template `plainChat`, written in Jinja. */
+const PLAIN =
+  "{% for message in messages %}{% if not loop.first and message['role'] != 'assistant' %}{{ '\\n' }}{% endif %}{{ message['content'] }}{% endfor %}"
+const PLAIN_WITH_BOS = `{{ bos_token }}${PLAIN}`
+
+/**
+ * Returns the chat template to write into an exported model. Without one, transformers would refuse to chat, and
+ * llama.cpp would assume ChatML.
+ */
+export const exportedTemplate = ({ chat, begins }: Pick<ModelTokens, 'chat' | 'begins'>): string =>
+  chat.source?.jinja ?? (begins.length > 0 ? PLAIN_WITH_BOS : PLAIN)
+
+/**
+ * Compiles the chat template from a model's files, or returns the plain one if there is none.
+ * @throws MurmurError `CHECKPOINT_INVALID` if it cannot be parsed
+ */
+export function chatOf(path: string, template: string | undefined, tokens: TemplateTokens): ChatTemplate {
+  if (template === undefined || template === PLAIN || template === PLAIN_WITH_BOS) return plainChat
+  try {
+    return jinjaChat(template, tokens)
+  } catch (cause) {
+    throw invalidModel(path, `expected a chat template in Jinja: ${(cause as Error).message}`, cause)
+  }
+}

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, open, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MurmurError } from '../core/errors.ts'
+import { MurmurError, usage } from '../core/errors.ts'
 import { makeRunFolder } from '../core/files/run-folder.ts'
 import { isErrno, storageError } from '../core/files/storage.ts'
 
@@ -44,8 +44,7 @@ export function requireNew(path: string): void {
   if (existsSync(path)) throw taken(path)
 }
 
-const taken = (path: string) =>
-  new MurmurError({ code: 'USAGE', message: `${path} already exists; choose a new directory` })
+const taken = (path: string) => usage(`${path} already exists; choose a new directory`)
 
 /**
  * Writes an HTML page. Only its owner may read a private one, also where it overwrites a file that others could read.

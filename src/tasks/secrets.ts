@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { decodeWhole } from '../compute/data/files/decode-text.ts'
-import { MurmurError, messageOf } from '../core/errors.ts'
+import { messageOf, usage } from '../core/errors.ts'
 import { expandHome } from '../core/files/home-directory.ts'
 
 /**
@@ -38,5 +38,3 @@ export function invitationFromEnvironment(env: NodeJS.ProcessEnv = process.env):
 export function hasSecretAccess(): boolean {
   return Object.keys(process.env).some(name => /^MURMUR_(RUN_KEY|INVITATION)(_FILE)?$/.test(name))
 }
-
-const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })

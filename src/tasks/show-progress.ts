@@ -26,7 +26,8 @@ export async function showFetching<T>(
       first = { progress, time: clock.now() }
       view = nextView(view)
     }
-    const [since, ms] = [first.progress, clock.now() - first.time]
+    const since = first.progress
+    const ms = clock.now() - first.time
     void view?.then(shown => shown.show(() => [fetchingLine(progress, since, ms)]))
   }
   try {

@@ -1,6 +1,5 @@
 import { codecs } from '../../src/exchange/compression/codecs.ts'
-import { randomK } from '../../src/exchange/compression/random-k.ts'
-import { topK } from '../../src/exchange/compression/top-k.ts'
+import { randomK, topK } from '../../src/exchange/compression/sparsifiers.ts'
 import { codecSuite, deltaCodecSuite } from './codec.ts'
 
 codecSuite('float32', codecs.float32, { bytesPerValue: 4 })

@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os'
 import { type Command, Option } from 'commander'
 import type { BenchmarkPreset } from '../../compute/engine/benchmark.ts'
 import { tracedBackends } from '../../compute/engine/engine.ts'
+import { usage } from '../../core/errors.ts'
 import type { ExchangeTimes } from '../../tasks/bench/benchmark-exchange.ts'
 import type { FinetuneBenchmarkInit } from '../../tasks/bench/benchmark-finetune.ts'
 import type { GenerateBenchmarkInit } from '../../tasks/bench/benchmark-generate.ts'
@@ -229,9 +230,7 @@ async function benchParts({ output, signal }: CommandContext, options: PartsOpti
   const { kind, count } = division
   const { peers = count } = options
   if (peers < count) {
-    const { MurmurError } = await import('../../core/errors.ts')
-    const message = `Expected --peers to be at least ${count}, one for each ${kind}, got ${peers}`
-    throw new MurmurError({ code: 'USAGE', message })
+    throw usage(`Expected --peers to be at least ${count}, one for each ${kind}, got ${peers}`)
   }
   const links =
     bandwidth === undefined && latency === undefined

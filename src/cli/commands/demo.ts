@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path'
 import { type Command, Option } from 'commander'
 import { shippedTokenizer } from '../../compute/data/paths/shipped-files.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
 import { fetchModels } from '../../tasks/models/fetch-models.ts'
 import { integer } from '../options/arguments.ts'
@@ -110,10 +110,8 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const draft = await loadSpecification(path, { overrides: withPartitions(options.peers ?? PEERS) })
   const parts = fineTune ? undefined : splitShardsOf(draft.specification)
   const peers = fineTune ? SITES.length : (options.peers ?? parts?.length ?? PEERS)
-  if (parts && peers < parts.length) {
-    const message = `Expected at least ${parts.length} peers, to host ${parts[0]} to ${parts.at(-1)}, got --peers ${peers}`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (parts && peers < parts.length)
+    throw usage(`Expected at least ${parts.length} peers, to host ${parts[0]} to ${parts.at(-1)}, got --peers ${peers}`)
   const onDropped = (message: string): void => context.output.warn(message)
   // Only the hosts of the same stage, slice or expert divide the data among themselves.
   const overrides = withPartitions(Math.ceil(peers / (parts?.length ?? 1)))
@@ -140,8 +138,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
 }
 
 function imageSetting([images, labels = images, ...more]: readonly string[]): Override {
-  if (more.length > 0)
-    throw new MurmurError({ code: 'USAGE', message: 'Expected a folder of images or two IDX files after --data' })
+  if (more.length > 0) throw usage('Expected a folder of images or two IDX files after --data')
   return { key: 'data', value: JSON.stringify({ kind: 'images', images, labels }), from: '--data' }
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import type { Finding } from '../../tasks/doctor/finding.ts'
 import type { CommandContext } from '../terminal/context.ts'
 import type { Paint, Style } from '../terminal/line.ts'
@@ -33,8 +33,7 @@ async function doctor(
   invitation: string | undefined,
 ): Promise<void> {
   if (invitation === undefined) return await showMachine(context, options)
-  if (options.verify)
-    throw new MurmurError({ code: 'USAGE', message: 'Expected either --verify or an invitation, got both' })
+  if (options.verify) throw usage('Expected either --verify or an invitation, got both')
   const { checkInvitation } = await import('../../tasks/doctor/check-invitation.ts')
   const { failure, ...result } = await checkInvitation(context, invitation)
   context.output.result(result, () => render(result.findings, context.output.paint))

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { weightFormats } from '../../compute/decoder/weight-format.ts'
-import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError, usage } from '../../core/errors.ts'
 import { isExactMatchTelling } from '../../core/events/run-report.ts'
 import type { EvaluateOptions, Evaluation } from '../../tasks/evaluate/evaluate-model.ts'
 import { formatCount, formatLoss, formatMetrics } from '../../tasks/format.ts'
@@ -95,7 +95,7 @@ export function addEvaluate(program: Command, run: Runner): void {
 }
 
 async function countDetails(context: CommandContext, options: Options, paths: string[]): Promise<void> {
-  if (paths.length > 1) throw new MurmurError({ code: 'USAGE', message: 'Expected one run with `--personal-details`' })
+  if (paths.length > 1) throw usage('Expected one run with `--personal-details`')
   const { checkDetails, completedText } = await import('../../tasks/evaluate/check-details.ts')
   const completed = await checkDetails(context, paths[0]!, options)
   context.output.result({ completed }, () => completedText(completed))

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { Exported, ExportOptions } from '../../tasks/export/export-model.ts'
 import { formatBytes } from '../../tasks/format.ts'
 import { requireNothing } from '../../tasks/output-files.ts'
@@ -71,22 +71,12 @@ async function runExport(
   path: string,
 ): Promise<void> {
   const targets = [options.onnx, options.huggingface, options.peft, options.gguf].filter(target => target !== undefined)
-  if (targets.length === 0) {
-    const message = 'Expected --huggingface <folder>, --gguf <file> or --onnx <file>, got none of them'
-    throw new MurmurError({ code: 'USAGE', message })
-  }
-  if (options.weights !== undefined && options.gguf === undefined) {
-    throw new MurmurError({
-      code: 'USAGE',
-      message: 'Expected --gguf beside --weights: for --huggingface, use --dtype',
-    })
-  }
-  if (options.dtype !== undefined && options.huggingface === undefined) {
-    throw new MurmurError({
-      code: 'USAGE',
-      message: 'Expected --huggingface beside --dtype: for --gguf, use --weights',
-    })
-  }
+  if (targets.length === 0)
+    throw usage('Expected --huggingface <folder>, --gguf <file> or --onnx <file>, got none of them')
+  if (options.weights !== undefined && options.gguf === undefined)
+    throw usage('Expected --gguf beside --weights: for --huggingface, use --dtype')
+  if (options.dtype !== undefined && options.huggingface === undefined)
+    throw usage('Expected --huggingface beside --dtype: for --gguf, use --weights')
   const { modelfileOf } = await import('../../tasks/export/write-gguf-model.ts')
   if (options.gguf !== undefined) targets.push(modelfileOf(options.gguf))
   if (!options.force) for (const target of targets) await requireNothing(target)

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import { type Command, Option } from 'commander'
 import { placeholderContent } from '../../compute/data/paths/placeholders.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { splitShardName } from '../../core/model/shard-layout.ts'
 import { openGate } from '../../peer/connection/open-gate.ts'
 import type { JoinInit } from '../../peer/launch.ts'
@@ -85,7 +85,7 @@ async function join(
 ): Promise<void> {
   const round = options.stay ? process.env[ROUND_VARIABLE] : undefined
   if (!options.stay && (options.run ?? options.keepRounds) !== undefined)
-    throw new MurmurError({ code: 'USAGE', message: '--run and --keep-rounds need --stay' })
+    throw usage('--run and --keep-rounds need --stay')
   const given = round ?? argument ?? invitationFromEnvironment()
   const pasted =
     given === undefined && (await mayAsk(context, options)) ? await askInvitation(terminalOf(process)) : undefined
@@ -103,10 +103,8 @@ async function join(
       'Expected an invitation: as the argument, in MURMUR_INVITATION, or in the file that MURMUR_INVITATION_FILE names'
     throw new MurmurError({ code: 'USAGE', message })
   }
-  if (options.shareText && !options.data) {
-    const message = '`--share-text` needs `--data`: a joining peer shares only the files that you name'
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (options.shareText && !options.data)
+    throw usage('`--share-text` needs `--data`: a joining peer shares only the files that you name')
   const { joinPeer } = await import('../../peer/launch.ts')
   const { showPeer } = await import('../sessions/peer-session.ts')
   const { readingOf, SITE_KEYS } = await import('../../tasks/data/reading-option.ts')

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { openGate } from '../../peer/connection/open-gate.ts'
 import { formatBytes, formatLoss, formatPercent } from '../../tasks/format.ts'
 import type { RewriteOptions } from '../../tasks/models/open-to-rewrite.ts'
@@ -80,9 +80,8 @@ export function addQuantize(program: Command, run: Runner): void {
 async function quantize(context: CommandContext, options: QuantizeOptions, source: string): Promise<void> {
   const { output, signal } = context
   const { weights, steps, invite, force = false } = options
-  if (steps === 0 && (invite || options.learningRate !== undefined)) {
-    throw new MurmurError({ code: 'USAGE', message: '--learning-rate, --invite and --wait-for need --steps' })
-  }
+  if (steps === 0 && (invite || options.learningRate !== undefined))
+    throw usage('--learning-rate, --invite and --wait-for need --steps')
   if (steps > 0) context.interrupt.describeStop('stopping; repeat the command to resume')
   const { openToRewrite } = await import('../../tasks/models/open-to-rewrite.ts')
   const { quantizeModel } = await import('../../tasks/shrink/quantize-model.ts')

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { threadShare } from '../../core/machine/machine-share.ts'
 import { addAnsweringOptions } from '../options/answering-options.ts'
 import { integer, repeated } from '../options/arguments.ts'
@@ -79,8 +79,7 @@ export function addServe(program: Command, run: Runner): void {
 async function serve(context: CommandContext, options: ServeOptions, path: string | undefined): Promise<void> {
   const { serveModel } = await import('../sessions/serve-model.ts')
   const threads = options.threads ?? Math.min(MOST_CORES, await threadShare())
-  if (options.validation && !options.follow)
-    throw new MurmurError({ code: 'USAGE', message: '--validation needs --follow' })
+  if (options.validation && !options.follow) throw usage('--validation needs --follow')
   if (!options.follow || path === undefined) return await serveModel(context, path, { ...options, threads })
   await (await import('../sessions/serve-following.ts')).serveFollowing(context, path, { ...options, threads })
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { defaultRouteAddress } from '../../network/default-route.ts'
 import { outwardAddresses } from '../../network/interfaces.ts'
 import { readSecret } from '../../tasks/secrets.ts'
@@ -20,7 +20,7 @@ const LENGTH = { least: 32, most: 128 }
 export function ownToken(variable: string): string | undefined {
   const token = readSecret(variable)
   if (token === undefined) return undefined
-  const refused = (expected: string) => new MurmurError({ code: 'USAGE', message: `${variable}: expected ${expected}` })
+  const refused = (expected: string) => usage(`${variable}: expected ${expected}`)
   const at = token.search(FOREIGN)
   if (at >= 0) throw refused(`only letters, digits and - _ . ~ + / =, but character ${at + 1} is none of these`)
   if (token.length < LENGTH.least || token.length > LENGTH.most)

@@ -15,7 +15,8 @@ const FASTER_WHOLE =
 
 /** The names of a run's stages, slices or sequence-routed experts; undefined if every peer holds the whole model. */
 export function splitShardsOf(specification: RunSpecification): string[] | undefined {
-  const [division, experts] = [divisionOf(specification), expertsOf(specification.model)]
+  const division = divisionOf(specification)
+  const experts = expertsOf(specification.model)
   if (division) return splitShardNames(division)
   return experts ? Array.from({ length: experts }, (_, index) => expertName(index)) : undefined
 }
@@ -36,7 +37,8 @@ export async function runSplitDemo(context: CommandContext, init: DemoInit): Pro
     validationLoss: validation ? { start: validation.first.loss, end: validation.last.loss } : null,
     bytesSent,
   }))
-  const [{ peers, tokens }, { result }] = [summarizeSwarm(summaries), summaries[0]!]
+  const { peers, tokens } = summarizeSwarm(summaries)
+  const { result } = summaries[0]!
   const rows = hosts.map(({ name, shard, parameters, validationLoss: loss, bytesSent }) => [
     name,
     shard,

@@ -1,4 +1,4 @@
-import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError, usage } from '../../core/errors.ts'
 import { tryLock } from '../../core/files/file-lock.ts'
 import { makeRunFolder } from '../../core/files/run-folder.ts'
 import { storageError } from '../../core/files/storage.ts'
@@ -80,7 +80,6 @@ async function openEnrolment(
   invitation: Invitation | undefined,
   resources: AsyncDisposableStack,
 ): Promise<Enrolment> {
-  const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
   if (invitation && !isStanding(invitation))
     throw usage('This invitation is for one run: for --stay, ask its organizer for one from `murmur invite --stay`')
   if (!invitation && !(await readEnrolment(paths)) && !(await readRunKey(paths)))

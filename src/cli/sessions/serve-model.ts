@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { MurmurError, usage } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { collectGarbage } from '../../core/machine/collect-garbage.ts'
 import { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { parseInvitation } from '../../run/access/invitation.ts'
@@ -117,18 +117,16 @@ function requireNoPeers({ allow, deny, dashboard }: ServeOptions): void {
 function refuse(given: Readonly<Record<string, unknown>>, lacking: string, reason: string): void {
   const [option] = Object.entries(given).find(([, value]) => value !== undefined) ?? []
   if (option === undefined) return
-  throw new MurmurError({ code: 'USAGE', message: `\`${option}\` needs ${lacking}: ${reason}` })
+  throw usage(`\`${option}\` needs ${lacking}: ${reason}`)
 }
 
 /** Checks the options of a server without a local model. @throws MurmurError `USAGE` for options that need one */
 function requireOthers({ larger, share, redact, redactNames, redactRules, adapter }: ServeOptions): void {
-  if (!larger || share) {
+  if (!larger || share)
     throw usage('Expected a model to serve, or `--larger` with an invitation to peers that have one')
-  }
   if (adapter) throw usage('`--adapter` needs its base model as the argument')
-  if (redact || redactNames || redactRules) {
+  if (redact || redactNames || redactRules)
     throw usage('`--redact` needs a local model: without one, all requests leave this machine unredacted')
-  }
 }
 
 /**

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { LiveSourceInit } from '../../dashboard/sources/live-source.ts'
 import type { TrainedModelInit } from '../../run/model/trained-language-model.ts'
 import type { NetworkOptions } from '../options/network-options.ts'
@@ -38,7 +38,7 @@ export async function serveTrained(
 ): Promise<string | undefined> {
   if (serve === undefined) {
     if (!share && !cors) return undefined
-    throw new MurmurError({ code: 'USAGE', message: `Expected \`--serve\` beside \`${share ? '--share' : '--cors'}\`` })
+    throw usage(`Expected \`--serve\` beside \`${share ? '--share' : '--cors'}\``)
   }
   const { openTrained } = await import('./serve-trained.ts')
   return await openTrained(context, { ...(serve !== true && serve), share, shareExpert, cors }, trained, resources)
@@ -55,7 +55,7 @@ export async function serveWeb(
 ): Promise<OwnPage | undefined> {
   if (web === undefined) {
     if (!shareText) return undefined
-    throw new MurmurError({ code: 'USAGE', message: 'Expected `--web` beside `--share-text`' })
+    throw usage('Expected `--web` beside `--share-text`')
   }
   const { openPage } = await import('./open-page.ts')
   const { host = reachOf(listen), port } = web === true ? {} : web

@@ -96,7 +96,8 @@ export async function stay(context: CommandContext, options: EnrolOptions, init:
  * @param exit the exit code, or null if that names no cause, as after a crash or from a user's script
  */
 async function failureOf({ root }: RunPaths, { run }: DueRound, exit: number | null): Promise<ErrorCode | undefined> {
-  const [{ refused }, present] = [await readTerms(root), await readRound(root)]
+  const { refused } = await readTerms(root)
+  const present = await readRound(root)
   if (refused && runId(refused.specification) === run) return 'TERMS_REFUSED'
   // A round that has lost another site is over all the same, and trying again would change nothing.
   if (errorCodeOf(exit) === 'SITE_MISSING') return undefined

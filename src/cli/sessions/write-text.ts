@@ -1,6 +1,6 @@
 import { plainChat } from '../../compute/data/chat/chat-template.ts'
 import { TextGenerator } from '../../compute/generate/generator.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { openWriter } from '../../tasks/models/open-writer.ts'
 import type { WriterOptions } from '../../tasks/options.ts'
 import type { CommandContext } from '../terminal/context.ts'
@@ -22,8 +22,7 @@ export interface GenerateOptions extends WriterOptions {
 export async function writeText(context: CommandContext, path: string, options: GenerateOptions): Promise<void> {
   const { output, signal } = context
   const { prompt, chat, tokens: count, temperature, topK, topP, seed } = options
-  if ((chat ? prompt.trim() : prompt) === '')
-    throw new MurmurError({ code: 'USAGE', message: 'Expected some text after --prompt, got none' })
+  if ((chat ? prompt.trim() : prompt) === '') throw usage('Expected some text after --prompt, got none')
 
   await using resources = new AsyncDisposableStack()
   const room = { tokens: Buffer.byteLength(prompt) + count }

@@ -14,7 +14,8 @@ const HALVES = [' ', '▄', '▀', '█'] as const
 export function qrCode(text: string): string[] {
   const { data, size } = encode(text, { border: BORDER })
   return Array.from({ length: Math.ceil(size / 2) }, (_, line) => {
-    const [upper, lower] = [data[2 * line]!, data[2 * line + 1]]
+    const upper = data[2 * line]!
+    const lower = data[2 * line + 1]
     const cells = upper.map((dark, column) => HALVES[(dark ? 2 : 0) + (lower?.[column] ? 1 : 0)])
     return `${COLORS}${cells.join('')}${RESET}`
   })

@@ -23,7 +23,8 @@ export class TimeSpent {
 
   /** The duration and its shares as one line, or undefined before the first step. */
   get text(): string | undefined {
-    const [session, training] = [this.#session, this.#training]
+    const session = this.#session
+    const training = this.#training
     if (!session || !training) return undefined
     const total = Math.max(1, this.#ms.steps, session.ended - session.began)
     const others = Object.entries({

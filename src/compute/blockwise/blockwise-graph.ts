@@ -1,6 +1,5 @@
 import { microBatches } from '../engine/batches.ts'
-import type { Batch, TrainingGraph } from '../engine/engine.ts'
-import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import { type Batch, type Measurement, meanMeasurement, type TrainingGraph } from '../engine/engine.ts'
 import { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { loadRuntime } from '../engine/runtime.ts'
 import { releaseAll } from '../engine/session.ts'

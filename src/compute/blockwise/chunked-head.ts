@@ -1,7 +1,6 @@
 import { addScaled } from '../../core/vectors/vector.ts'
-import type { Batch } from '../engine/engine.ts'
+import type { Batch, Measurement } from '../engine/engine.ts'
 import type { Graph } from '../engine/graph.ts'
-import type { Measurement } from '../engine/measurement.ts'
 import type { AdaptedPart } from '../models/adapter.ts'
 import type { LanguageHead } from '../models/language-head.ts'
 import type { WeightRange } from '../weights/base-weights.ts'

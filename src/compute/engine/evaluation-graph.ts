@@ -1,7 +1,7 @@
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { Model } from '../models/model.ts'
+import type { Measurement } from './engine.ts'
 import type { Graph } from './graph.ts'
-import type { Measurement } from './measurement.ts'
 import { disableDropout } from './passes/dropout.ts'
 import type { Elements } from './session.ts'
 import { batchInput, batchOf, parameterInputs, parametersOf, withFrozen } from './signature.ts'

@@ -1,6 +1,5 @@
 import type { InferenceGraph } from '../engine/engine.ts'
-import { Generation, type GenerationLimits } from './generation.ts'
-import { Review } from './review.ts'
+import { Generation, type GenerationLimits, Review } from './generation.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from './token-generator.ts'
 
 /**

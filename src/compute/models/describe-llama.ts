@@ -1,6 +1,6 @@
-import { type BlockSizes, blockSizes, headSizeOf } from './block-sizes.ts'
 import { type BlockDescription, headMatrix, type Matrix, type TransformerDescription } from './description.ts'
 import type { LlamaSettings } from './llama-settings.ts'
+import { type BlockSizes, blockSizes, headSizeOf } from './transformer-settings.ts'
 
 const EMBEDDING = 'model.embed_tokens.weight'
 

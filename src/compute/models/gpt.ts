@@ -1,7 +1,6 @@
 import type * as z from 'zod'
 import { settings } from '../../core/settings/setting.ts'
 import { attentionLayer } from './attention.ts'
-import { blockSizes, prunedSetting, rejectPruned } from './block-sizes.ts'
 import { headMatrix, type Matrix, type TransformerDescription } from './description.ts'
 import { expertSettings, rejectRoute, withRoute } from './expert-settings.ts'
 import { feedForwardLayer } from './feed-forward.ts'
@@ -9,7 +8,7 @@ import { residualDeviations } from './initialize.ts'
 import type { SequenceModel } from './model.ts'
 import { modelFor } from './model-kind.ts'
 import { transformerFrom } from './transformer-parts.ts'
-import { rejectHeads, transformerSettings } from './transformer-settings.ts'
+import { blockSizes, prunedSetting, rejectHeads, rejectPruned, transformerSettings } from './transformer-settings.ts'
 
 const options = settings(
   { description: 'A decoder-only transformer over text.', source: 'Radford et al. 2019, GPT-2' },

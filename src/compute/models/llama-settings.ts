@@ -1,8 +1,7 @@
 import * as z from 'zod'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
-import { headSizeOf, prunedSetting, rejectPruned } from './block-sizes.ts'
 import { llamaVariations, obstacleToPruning } from './llama-variations.ts'
-import { rejectHeads, transformerSettings } from './transformer-settings.ts'
+import { headSizeOf, prunedSetting, rejectHeads, rejectPruned, transformerSettings } from './transformer-settings.ts'
 
 const keys = settings(
   {

@@ -1,7 +1,6 @@
 import type * as z from 'zod'
 import { oneOf } from '../../core/settings/configurable.ts'
 import { adapterModel } from './adapter.ts'
-import { type BlockSizes, blockSizes } from './block-sizes.ts'
 import { cnnModel } from './cnn.ts'
 import { externalModel } from './external.ts'
 import { gptModel, gptSizes } from './gpt.ts'
@@ -10,6 +9,7 @@ import { obstacleToSlices } from './llama-variations.ts'
 import { mlpModel } from './mlp.ts'
 import type { DataShape } from './model-kind.ts'
 import { modelInFile } from './module-file.ts'
+import { type BlockSizes, blockSizes } from './transformer-settings.ts'
 
 /** All models by their names in run.yaml. A new model needs its own file and a line here. */
 const models = {

@@ -5,8 +5,14 @@ import { abortable } from '../../core/time/deadline.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
 import { blend } from '../../core/vectors/vector.ts'
 import { microBatches } from '../engine/batches.ts'
-import type { Batch, GradientInit, MeasureInit, TrainingGraph } from '../engine/engine.ts'
-import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import {
+  type Batch,
+  type GradientInit,
+  type MeasureInit,
+  type Measurement,
+  meanMeasurement,
+  type TrainingGraph,
+} from '../engine/engine.ts'
 import type { HeadGraph } from '../engine/stage/head-graph.ts'
 import { rehearse } from '../replica/rehearse.ts'
 import type { OpenPass } from './gathered-gradients.ts'

@@ -1,6 +1,5 @@
 import { abortable } from '../../core/time/deadline.ts'
-import { Generation, type GenerationLimits } from '../generate/generation.ts'
-import { Review } from '../generate/review.ts'
+import { Generation, type GenerationLimits, Review } from '../generate/generation.ts'
 import type {
   GeneratedToken,
   GenerationInit,

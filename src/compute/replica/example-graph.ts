@@ -5,8 +5,14 @@ import type { Example } from '../data/examples/encode-conversation.ts'
 import { examplesIn } from '../data/examples/example-batch.ts'
 import { type PackShape, packExamples, packShapes } from '../data/examples/pack-examples.ts'
 import type { ExampleLengths, OpenData } from '../data/open-data.ts'
-import type { Batch, Engine, TrainingGraph, TrainingMemory } from '../engine/engine.ts'
-import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
+import {
+  type Batch,
+  type Engine,
+  type Measurement,
+  meanMeasurement,
+  type TrainingGraph,
+  type TrainingMemory,
+} from '../engine/engine.ts'
 import type { Model, SequenceModel } from '../models/model.ts'
 import { packedModel } from '../models/packed-model.ts'
 import { clipping } from '../optim/clip.ts'

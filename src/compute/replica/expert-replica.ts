@@ -3,8 +3,7 @@ import { layoutHosted, trunkLength } from '../../core/model/shard-layout.ts'
 import type { Arena } from '../../core/vectors/arena.ts'
 import { addScaled } from '../../core/vectors/vector.ts'
 import { fromBatch } from '../data/routing/routed-batch.ts'
-import type { BackendName, Batch } from '../engine/engine.ts'
-import type { Measurement } from '../engine/measurement.ts'
+import type { BackendName, Batch, Measurement } from '../engine/engine.ts'
 import type { Replica, ReplicaVectors, UpdateInit, UpdateReport } from './replica.ts'
 
 /** A piece of a range of parameters, which lies either in the loaded path or on the shelf: see `ExpertReplica`. */

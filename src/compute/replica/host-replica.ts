@@ -8,11 +8,12 @@ import {
   type GradientInit,
   gradientTensors,
   type MeasureInit,
+  type Measurement,
+  meanMeasurement,
   type Precision,
   type TrainingGraph,
   type TrainingMemory,
 } from '../engine/engine.ts'
-import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import type { OptimizerFactory } from '../optim/optimizer.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { Statistics } from '../optim/statistics.ts'

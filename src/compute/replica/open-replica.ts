@@ -2,19 +2,52 @@ import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { threadShare } from '../../core/machine/machine-share.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import type { Arena } from '../../core/vectors/arena.ts'
+import { sharedFloats } from '../../core/vectors/parameters.ts'
 import type { WeightFormat } from '../decoder/weight-format.ts'
 import { zeroBatch } from '../engine/batches.ts'
 import { type BuiltInBackend, isEager, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
+import type { Model } from '../models/model.ts'
 import { type Protection, privateGraph } from '../privacy/private-graph.ts'
+import { fakeQuantize } from '../weights/fake-quantize.ts'
 import { type CompileGraphInit, compileGraph } from './compile-graph.ts'
 import { type DeviceReplicaInit, deviceReplica } from './device-replica.ts'
 import type { ExamplePacking } from './example-graph.ts'
 import { buildReplica } from './host-replica.ts'
-import { quantizedGraph } from './quantized-graph.ts'
 import { rehearse } from './rehearse.ts'
 import type { Replica } from './replica.ts'
 import { SharingGraph } from './sharing-graph.ts'
 import type { SiteExpert } from './site-expert.ts'
+
+/**
+ * Quantization-aware training. The graph reads a rounded copy of the parameters, and its gradient updates the float32 ones: the
+ * straight-through estimator (Bengio et al. 2013, arXiv:1308.3432). Optimizers, checkpoints and exchanges never see the copy.
+ */
+export async function quantizedGraph(
+  model: Model,
+  weights: WeightFormat,
+  memory: TrainingMemory,
+  compile: (memory: TrainingMemory) => Promise<TrainingGraph>,
+): Promise<TrainingGraph> {
+  const rounded = { ...memory, parameters: sharedFloats(memory.layout.length) }
+  const graph = await compile(rounded)
+  // The parameters are rounded before every pass, since exchanges and restored checkpoints change them too.
+  const round = (): void => fakeQuantize(model, weights, memory, rounded)
+  return {
+    backend: graph.backend,
+    threads: graph.threads,
+    activationBytes: graph.activationBytes,
+    lossAndGradients(batch, init) {
+      round()
+      return graph.lossAndGradients(batch, init)
+    },
+    evaluate(batch) {
+      round()
+      return graph.evaluate(batch)
+    },
+    orthogonalize: (vector, layout) => graph.orthogonalize(vector, layout),
+    release: () => graph.release(),
+  }
+}
 
 export interface OpenReplicaInit extends DeviceReplicaInit, Pick<CompileGraphInit, 'plan'> {
   /** The initial parameters, which must lie in `arena`. */

@@ -1,7 +1,6 @@
 import type { ParameterLayout, TensorSpec } from '../../core/model/layout.ts'
 import type { GradientNorms } from '../../core/model/step-scaling.ts'
-import type { BackendName, Batch, MeasureInit } from '../engine/engine.ts'
-import type { Measurement } from '../engine/measurement.ts'
+import type { BackendName, Batch, MeasureInit, Measurement } from '../engine/engine.ts'
 import type { Pooling } from '../optim/pooling.ts'
 import type { ExpertFeedback } from './expert-feedback.ts'
 

@@ -1,8 +1,7 @@
 import { collectGarbage } from '../../core/machine/collect-garbage.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
-import type { Batch, GradientInit, TrainingGraph } from '../engine/engine.ts'
-import type { Measurement } from '../engine/measurement.ts'
+import type { Batch, GradientInit, Measurement, TrainingGraph } from '../engine/engine.ts'
 
 /** Milliseconds between two looks at how many threads are available. */
 const LOOK_MS = 5000

@@ -97,7 +97,7 @@ export function assembleTrainer(
       },
       steps: length,
       learningRate: config.optimizer.learningRate,
-      weightDecay: config.optimizer.weightDecay,
+      weightDecay: config.optimizer.weightDecay ?? 0,
       warmup: config.schedule.warmup,
       seed: random(config.seed)
         .fork('steps')

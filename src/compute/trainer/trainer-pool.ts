@@ -7,9 +7,15 @@ import { copyVector } from '../../core/vectors/vector.ts'
 import { batchWeight } from '../data/batch-weight.ts'
 import type { OpenData } from '../data/open-data.ts'
 import { fromBatch } from '../data/routing/routed-batch.ts'
-import { type Batch, gradientTensors, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
+import {
+  type Batch,
+  gradientTensors,
+  type Measurement,
+  meanMeasurement,
+  type TrainingGraph,
+  type TrainingMemory,
+} from '../engine/engine.ts'
 import { type EvaluationSession, openEvaluation } from '../engine/evaluation-session.ts'
-import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import type { Model } from '../models/model.ts'
 import { mixtureOf } from '../models/registry.ts'
 import { checkPrivacy } from '../privacy/privacy-settings.ts'

@@ -7,7 +7,7 @@ import type { GradientReducer, ParameterHost } from '../../core/vectors/paramete
 import type { FoundPrompt, PromptTraits } from '../data/examples/site-prompt.ts'
 import type { Omissions } from '../data/omissions.ts'
 import type { DetailCount } from '../data/personal/detail-counts.ts'
-import type { Measurement } from '../engine/measurement.ts'
+import type { Measurement } from '../engine/engine.ts'
 import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
 import type { ReplicaVectors } from '../replica/replica.ts'
 import type { ExpertMoment, ExpertState } from '../replica/site-expert.ts'

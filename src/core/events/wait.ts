@@ -21,7 +21,8 @@ export interface Wait {
 /** Words whom a site waits for, such as "lab-b, which is away". */
 export function awaitedText({ reason, sites, more = 1, delivered = 0 }: Wait): string {
   if (reason === 'link') return `its link, which has delivered ${Math.floor(100 * delivered)}% of its changes`
-  const [names, verb] = [sites.map(({ name }) => name).join(', '), sites.length === 1 ? 'is' : 'are']
+  const names = sites.map(({ name }) => name).join(', ')
+  const verb = sites.length === 1 ? 'is' : 'are'
   if (reason === 'away' || reason === 'behind') return `${names}, which ${verb} ${reason}`
   const why = reason === 'quorum' ? ' to join (see --wait-for)' : ', as secure aggregation needs'
   return `${more} more ${more === 1 ? 'site' : 'sites'}${why}${names && ` (${names} ${verb} away)`}`

@@ -68,7 +68,8 @@ export class PartialFile implements Received, AsyncDisposable {
    */
   async requireRoom(bytes: number, variable = 'XDG_CACHE_HOME'): Promise<void> {
     const { bavail, bsize } = await statfs(this.#path)
-    const [needed, free] = [bytes - this.#length, bavail * bsize]
+    const needed = bytes - this.#length
+    const free = bavail * bsize
     if (needed <= free) return
     throw new MurmurError({
       code: 'STORAGE_FAILED',

@@ -59,7 +59,8 @@ export class SecretRandom {
 
   #isBelowDensity(x: number, layer: number): boolean {
     const relative = (edge: number) => Math.exp(-0.5 * (edge * edge - x * x))
-    const [outer, inner] = [relative(edges[layer]!), relative(edges[layer + 1]!)]
+    const outer = relative(edges[layer]!)
+    const inner = relative(edges[layer + 1]!)
     return inner + this.next() * (outer - inner) < 1
   }
 

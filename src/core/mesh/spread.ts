@@ -20,7 +20,8 @@ export function quartilesOf(values: readonly number[]): Quartiles {
 
 /** Counts the values in equal bins from the least to the greatest. */
 export function histogramOf(values: readonly number[]): number[] {
-  const [min, max] = [Math.min(...values), Math.max(...values)]
+  const min = Math.min(...values)
+  const max = Math.max(...values)
   const bins = Array<number>(BINS).fill(0)
   for (const value of values) bins[Math.min(BINS - 1, Math.floor(BINS * ((value - min) / (max - min))) || 0)]!++
   return bins

@@ -76,7 +76,8 @@ function* tensorsIn(
   if (tensors[0]?.padding === undefined) return yield { values: page, storedAt: start }
   let stored = 0
   for (const { offset = 0, length = 0, scale } of tensors) {
-    const [first, end] = [Math.max(start, offset), Math.min(start + page.length, offset + length)]
+    const first = Math.max(start, offset)
+    const end = Math.min(start + page.length, offset + length)
     if (first < end)
       yield { values: page.subarray(first - start, end - start), scale, storedAt: stored + first - offset }
     stored += length

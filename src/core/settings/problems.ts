@@ -70,7 +70,8 @@ export function wrongValue(path: readonly PropertyKey[], value: unknown, expecte
 }
 
 function wrongName(path: readonly PropertyKey[], root: Key, whole: unknown): Problem {
-  const [parents, value] = [path.slice(0, -1), String(path.at(-1))]
+  const parents = path.slice(0, -1)
+  const value = String(path.at(-1))
   const expected = keyAt(root, parents, whole).expectedName ?? 'a text'
   const message = `Expected each name in \`${pathText(parents)}\` to be ${expected}, got ${shown(value)}`
   return { path, atKey: true, value, expected, message }

@@ -5,7 +5,8 @@ import { nextTurn } from './next-turn.ts'
  * clock may stand still during sleep, but the date goes on.
  */
 export function stopwatch(clock: Pick<Clock, 'now' | 'date'>): () => number {
-  const [now, date] = [clock.now(), clock.date()]
+  const now = clock.now()
+  const date = clock.date()
   return () => Math.max(clock.now() - now, clock.date() - date)
 }
 

@@ -1,9 +1,7 @@
 import * as z from 'zod'
 import { keyDocumentation } from '../../core/settings/setting.ts'
-import { centredClipping } from './centred-clipping.ts'
 import type { GroupRule } from './group-rule.ts'
-import { krum } from './krum.ts'
-import { trimmedMean } from './trimmed-mean.ts'
+import { centredClipping, krum, trimmedMean } from './robust-means.ts'
 
 const rules = {
   'trimmed-mean': trimmedMean,

@@ -54,7 +54,8 @@ export const moshpit = algorithm(options, ({ every, codec, timeout, groupSize, g
       grid ? gridGroups(n, axes(n, groupSize), round) : randomGroups(n, groupSize, components.run, round)
     return synchronousAverager(components, { every, timeout }, allocate => {
       const average = groupMean(allocate, codec, groupRule(aggregation))
-      const [own, mean] = [allocate(), allocate()]
+      const own = allocate()
+      const mean = allocate()
       return {
         async mix(everyone, values) {
           decodeAsReceived(format, values, own)

@@ -46,7 +46,8 @@ export const sparta = algorithm(options, init => {
       const draws = random.fork('draws')
       // `context.longest` is the number of values in the longest shard.
       const views = () => coordinateViews(parameters, run, fraction, context.longest)
-      const [ours, asked] = [views(), views()]
+      const ours = views()
+      const asked = views()
       return inPairs(components, context, {
         codec,
         policy,

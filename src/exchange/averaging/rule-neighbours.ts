@@ -55,13 +55,15 @@ export class RuleNeighbours {
 
   callsOf(group: PeerGroup): NeighbourCalls {
     const { members, self, round } = group
-    let [exchanges, buffers] = [0, 0]
+    let exchanges = 0
+    let buffers = 0
     const take = (length: number): Float32Array => {
       this.#buffers[buffers] ??= this.#allocate()
       return this.#buffers[buffers++]!.subarray(0, length)
     }
     const exchange: NeighbourCalls['exchange'] = (named, values, codec = 'float32') => {
-      const [topology, format] = [this.#topologyOf(named), formatOf(codec)]
+      const topology = this.#topologyOf(named)
+      const format = formatOf(codec)
       const length = typeof values === 'function' ? this.#length : this.#checked(values, 0).length
       const sent = topology.targets(members, self, round).map(({ peer }) => ({
         peer,

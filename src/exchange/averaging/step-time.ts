@@ -35,7 +35,8 @@ export class StepTime {
   since(time: number): number {
     const known = this.#ends.length - 1 - this.#ends.findLastIndex(end => end <= time)
     if (known < MOST_ENDS) return known
-    const [first, last] = [this.#ends[0]!, this.#ends.at(-1)!]
+    const first = this.#ends[0]!
+    const last = this.#ends.at(-1)!
     return Math.round((known * (last - time)) / Math.max(1, last - first))
   }
 
@@ -45,7 +46,8 @@ export class StepTime {
    */
   ahead(ms: number): number {
     if (this.#begun === undefined || this.#latest.length === 0) return 0
-    const [usual, elapsed] = [median(this.#latest), this.#clock.now() - this.#begun]
+    const usual = median(this.#latest)
+    const elapsed = this.#clock.now() - this.#begun
     if (elapsed > 2 * usual || usual === 0) return 0
     return 1 + Math.floor((elapsed < usual ? elapsed + ms : ms) / usual)
   }

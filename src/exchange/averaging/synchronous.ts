@@ -222,7 +222,8 @@ class SynchronousAverager implements Averager {
  * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID`
  */
 function subtract(result: Float32Array, own: Float32Array): number {
-  let [squares, ownSquares] = [0, 0]
+  let squares = 0
+  let ownSquares = 0
   for (const [change, before] of inSlices(result, own)) {
     addScaled(change, before, -1)
     squares += roughSumOfSquares(change)

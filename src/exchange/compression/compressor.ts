@@ -1,8 +1,7 @@
 import * as z from 'zod'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { CodecId, NamedCodec } from './codecs.ts'
-import { randomK } from './random-k.ts'
-import { topK } from './top-k.ts'
+import { randomK, topK } from './sparsifiers.ts'
 import { type WireFormat, wireFormat } from './wire-format.ts'
 
 export const TOP_K = 'Stich et al. 2018, arXiv:1809.07599'

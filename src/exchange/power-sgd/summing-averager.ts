@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { lowerMedian } from '../../core/math/median.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
 import type { GradientReducer, SumName, SumOutcome } from '../../core/vectors/parameters.ts'
@@ -117,10 +117,7 @@ export class SummingAverager implements Averager {
     this.#every = init.every
     this.#tensors = components.tensors ?? shards.map(shard => ({ ...shard, shape: [shard.length] }))
     if (this.#tensors.some(tensor => tensor.offset + tensor.length > length))
-      throw new MurmurError({
-        code: 'USAGE',
-        message: 'PowerSGD and secure aggregation need peers that host the whole model',
-      })
+      throw usage('PowerSGD and secure aggregation need peers that host the whole model')
     this.hosts = shards.map(({ name }) => name)
     this.#stepsToMean = init.every
     this.#compressor = new PowerSgd(components, this.#tensors, init.rank)

@@ -1,5 +1,5 @@
 import { discard } from '../../core/debug-log.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { type Delivery, LONGEST_FLUSH_MS } from '../../core/events/delivery.ts'
 import { LOGS, type LogCounts, updatesIn } from '../../core/events/log-counts.ts'
 import type { LongSource, LongVector, RangeHash } from '../../core/vectors/long-vector.ts'
@@ -127,7 +127,7 @@ export class SparseAverager implements Averager, SharedModel {
     const components = { ...given, ranges: cutRanges(tensors), sites: () => given.partners(shards[0]!.name) }
     const sum = new SharedSum(components)
     if (shards.reduce((total, { length }) => total + length, 0) !== sum.values.length)
-      throw new MurmurError({ code: 'USAGE', message: 'sparse averaging needs every peer to host the whole model' })
+      throw usage('sparse averaging needs every peer to host the whole model')
     const [traffic, bound] = [new Traffic(components), new UpdateBound(components.ranges.length)]
     const canMerge = async (site: PeerId, signal: AbortSignal): Promise<boolean> => {
       const holdings = (await this.#gaps.survey([site], signal)).get(site)

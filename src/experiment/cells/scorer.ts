@@ -1,7 +1,7 @@
 import { sum } from 'd3-array'
 import type { Examples } from '../../compute/data/open-data.ts'
 import { fromBatch } from '../../compute/data/routing/routed-batch.ts'
-import type { Measurement } from '../../compute/engine/measurement.ts'
+import type { Measurement } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import type { ScoredBatch, TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { rawBytes } from '../../core/bytes/raw-bytes.ts'

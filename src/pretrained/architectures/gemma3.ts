@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { headSizeOf } from '../../compute/models/block-sizes.ts'
+import { headSizeOf } from '../../compute/models/transformer-settings.ts'
 import { type Config, valueIn } from './architecture.ts'
 import { reader } from './llama-family/family.ts'
 import { llamaFamily } from './llama-family/llama-family.ts'

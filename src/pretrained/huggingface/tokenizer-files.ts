@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizers/tokenizer-json.ts'
-import { exportedTemplate } from '../chat-of.ts'
-import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
+import { exportedTemplate, type ModelTokens, type SpecialTokenIds } from '../language-model.ts'
 import { configText } from './config-floats.ts'
 import { NAMED_TEMPLATES } from './folder-template.ts'
 import { type FolderFiles, jsonFile } from './write-files.ts'

@@ -71,9 +71,8 @@ export async function inferenceOf(
     if (context !== undefined) throw usage('Expected no context length: the model does not take sequences')
     return { forward: logits, input, memory }
   }
-  if (context !== undefined && context > model.context) {
+  if (context !== undefined && context > model.context)
     throw usage(`Expected a context of at most ${model.context} tokens, the model's own, got ${context}`)
-  }
   return { forward: logits, input: { ...input, name: 'input_ids', shape: [1, context ?? model.context] }, memory }
 }
 

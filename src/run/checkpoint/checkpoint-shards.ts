@@ -9,9 +9,8 @@ import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { isInvitation, parseInvitation } from '../access/invitation.ts'
 import { divisionOf } from '../specification/division.ts'
 import { collectedShards } from './collected-shards.ts'
-import { openFromRun, wholeModel } from './complete-model.ts'
+import { type FetchShards, openFromRun, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
-import type { FetchShards } from './shard-source.ts'
 
 type Tensors = ReadonlyMap<string, Float32Array>
 

@@ -3,12 +3,24 @@ import { openTokenizer } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import type { Model } from '../../compute/models/model.ts'
 import { createModel } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { layoutParameters } from '../../core/model/layout.ts'
+import { layoutParameters, type ParameterLayout } from '../../core/model/layout.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
+import type { Invitation } from '../access/invitation.ts'
 import { describeBase } from '../model-files/cached-model-path.ts'
 import { isDirectory, type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
 import { storedRounds } from './stored-rounds.ts'
+
+export interface WantedShards {
+  run: string
+  /** The layout of `into`, with only the shards to fetch as its `shards`. */
+  layout: ParameterLayout
+  /** The whole vector; only these shards are written. */
+  into: Float32Array
+}
+
+/** Gets the shards that a checkpoint lacks from a running swarm. The caller supplies it, as a stored run knows no network. */
+export type FetchShards = (invitation: Invitation, wanted: WantedShards, signal: AbortSignal) => Promise<void>
 
 // Helpers for completing a checkpoint that holds only some stages, slices or experts of its run's model.
 

@@ -9,7 +9,7 @@ import {
   privacySettings,
   unsuited,
 } from '../../compute/privacy/privacy-settings.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { isErrno, storageError, syncDirectory } from '../../core/files/storage.ts'
 import { maySend } from '../../core/mesh/disclosure-categories.ts'
@@ -66,8 +66,7 @@ export async function openPrivacy(
 export async function refuseFilesIfPrivate(paths: RunPaths, given: PrivacyOptions | undefined): Promise<void> {
   const isPrivate = Boolean(given ?? (await readPrivacy(paths.privacy)))
   if (maySend('files', { isPrivate, sharesMetrics: true })) return
-  const message = "--share-text hands out this site's data files, which --privacy is meant to protect: leave it out"
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage("--share-text hands out this site's data files, which --privacy is meant to protect: leave it out")
 }
 
 /** Copies the ledger: what a run has spent also counts for the one that continues it with other settings. */

@@ -1,5 +1,5 @@
 import { readFile, rm, stat, writeFile } from 'node:fs/promises'
-import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { isErrorCode, usage } from '../../core/errors.ts'
 import { madeOnce } from '../../core/files/made-once.ts'
 import { storageError } from '../../core/files/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
@@ -86,5 +86,5 @@ export async function modelHash(path: string, signal: AbortSignal, pinned?: stri
   if ((await stat(path)).isFile()) return (await hashGguf(path, signal)).sha256
   if (await isModelFolder(path))
     return (await convertedFolder(path, new ModelCache(), { signal }, pinned ? [pinned] : [])).sha256
-  throw new MurmurError({ code: 'USAGE', message: `Expected a GGUF file or a folder with config.json, got ${path}` })
+  throw usage(`Expected a GGUF file or a folder with config.json, got ${path}`)
 }

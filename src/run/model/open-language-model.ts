@@ -5,9 +5,9 @@ import { describePeft } from '../../pretrained/huggingface/read-peft.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type AnyModel, isStreamed, loadWhole, streamModel } from '../../pretrained/streamed-model.ts'
+import type { FetchShards } from '../checkpoint/complete-model.ts'
 import { type ModelUse, withholdsExpert } from '../checkpoint/model-audience.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
-import type { FetchShards } from '../checkpoint/shard-source.ts'
 import type { CheckpointPlaces } from './checkpoint-language-model.ts'
 
 /** Whom a model is for, and where to find what a model's own files may lack, such as other stages or experts. */

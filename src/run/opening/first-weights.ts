@@ -72,7 +72,8 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
 async function deliveredPath(path: string): Promise<string> {
   if (!(await isDirectory(runPaths(path).checkpoints))) return path
   await requireLatest(path)
-  const [offered, present] = [await offeredRound(path), await readRound(path)]
+  const offered = await offeredRound(path)
+  const present = await readRound(path)
   return offered?.delivered && offered.delivered !== present?.checkpoint ? offered.delivered : path
 }
 

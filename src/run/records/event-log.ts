@@ -1,5 +1,5 @@
 import { type FileHandle, open, truncate } from 'node:fs/promises'
-import { MurmurError, messageOf } from '../../core/errors.ts'
+import { MurmurError, messageOf, usage } from '../../core/errors.ts'
 import type { Recorded } from '../../core/events/telemetry.ts'
 import { storageError } from '../../core/files/storage.ts'
 import type { Clock } from '../../core/time/clock.ts'
@@ -197,5 +197,5 @@ function eventsLost(count: number, after: Recorded): Recorded {
 
 function atLeastOne(name: string, value: number): number {
   if (Number.isInteger(value) && value >= 1) return value
-  throw new MurmurError({ code: 'USAGE', message: `Expected \`${name}\` to be an integer >= 1, got ${value}` })
+  throw usage(`Expected \`${name}\` to be an integer >= 1, got ${value}`)
 }

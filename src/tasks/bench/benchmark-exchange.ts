@@ -91,7 +91,8 @@ function timeGroup(peers: readonly Peer[]): Promise<number> {
 
 /** Refuses a benchmark whose processes would not fit in memory. @throws MurmurError `USAGE` */
 function requireMemory(peers: number, parameters: number): void {
-  const [needed, free] = [peers * (MEMORY.process + MEMORY.parameter * parameters), obtainableMemory()]
+  const needed = peers * (MEMORY.process + MEMORY.parameter * parameters)
+  const free = obtainableMemory()
   if (needed <= free) return
   throw new MurmurError({
     code: 'USAGE',

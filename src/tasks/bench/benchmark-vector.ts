@@ -172,7 +172,9 @@ export async function benchmarkVector(values: number, signal: AbortSignal): Prom
   const simd = simdFor(0, ...Object.values(vectors), ...Object.values(encoded))
   if (!simd) throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: 'No WebAssembly SIMD, or no memory for it' })
   const { moment, parameters, gradients } = fast
-  const [m, w, g] = [moment.byteOffset, parameters.byteOffset, gradients.byteOffset]
+  const m = moment.byteOffset
+  const w = parameters.byteOffset
+  const g = gradients.byteOffset
   const tasks: Record<string, () => unknown> = {
     copy: () => moment.set(gradients),
     triad: () => simd.loops.triad(m, w, g, values, 0.5),
@@ -186,7 +188,8 @@ export async function benchmarkVector(values: number, signal: AbortSignal): Prom
   const triadGBps = 12 / ns.triad!
   const bandwidthGBps = Math.max(copyGBps, triadGBps)
   const benchmarks = Object.entries<Loop>(loops).map(([name, { bytes }]) => {
-    const [plainNs, simdNs] = [ns[`plain ${name}`]!, ns[`simd ${name}`]!]
+    const plainNs = ns[`plain ${name}`]!
+    const simdNs = ns[`simd ${name}`]!
     return [name, { bytes, plainNs, simdNs, GBps: bytes / simdNs, fraction: bytes / simdNs / bandwidthGBps }]
   })
   return { values, bandwidthGBps, copyGBps, triadGBps, loops: Object.fromEntries(benchmarks) }

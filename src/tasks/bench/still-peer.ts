@@ -67,7 +67,8 @@ export async function stillPeer(
     telemetry: silentTelemetry,
   }
   const options = { codec, every: 1, timeout: TIMEOUT }
-  const [pairs, group] = [pairwiseGossip(options)(components), localSgd(options)(components)]
+  const pairs = pairwiseGossip(options)(components)
+  const group = localSgd(options)(components)
   await pairs.start()
   fill('trained') // values that have hardly moved since the start would travel in a finer codec than int8
   await group.start()
@@ -83,7 +84,8 @@ function stillParameters(
   seed: string,
 ): { host: ParameterHost; drift(): void; fill(seed: string): void } {
   const arena = createArena()
-  const [values, change] = [arena.floats(length), arena.floats(DRIFT_PERIOD)]
+  const values = arena.floats(length)
+  const change = arena.floats(DRIFT_PERIOD)
   fillUniformly(values, 0.01, 'initial')
   fillUniformly(change, 0.0001, seed)
   const now = { step: 0 }

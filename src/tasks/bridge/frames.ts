@@ -48,7 +48,8 @@ export class Frames {
    */
   async receive<T>(schema: z.ZodType<T>, target?: (message: T) => Float32Array | undefined): Promise<T> {
     const prefix = await this.#fill(Buffer.alloc(PREFIX_BYTES))
-    const [jsonBytes, valueBytes] = [prefix.readUInt32LE(0), prefix.readUInt32LE(4)]
+    const jsonBytes = prefix.readUInt32LE(0)
+    const valueBytes = prefix.readUInt32LE(4)
     if (jsonBytes > MAX_JSON_BYTES) throw invalid(`${jsonBytes} bytes of JSON, over ${MAX_JSON_BYTES}`)
     const message = parseMessage(schema, parseJson(await this.#fill(Buffer.alloc(jsonBytes))))
     const values = target?.(message) ?? new Float32Array()

@@ -49,7 +49,8 @@ export function lossGap(curve: readonly LossPoint[], baseline: readonly LossPoin
 
 function lossAt(curve: readonly LossPoint[], tokens: number): number {
   const next = curve.findIndex(point => point.tokens >= tokens)
-  const [before, after] = [curve[next - 1], curve[next]!]
+  const before = curve[next - 1]
+  const after = curve[next]!
   if (!before) return after.loss
   const share = (tokens - before.tokens) / (after.tokens - before.tokens)
   return before.loss + share * (after.loss - before.loss)

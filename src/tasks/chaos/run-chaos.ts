@@ -138,7 +138,8 @@ async function runDisturbed(context: TaskContext, init: ChaosInit, surroundings:
     swarm,
     injector: new Injector({ ...surroundings, clock, swarm, random: stream.fork('injector') }),
     onFault({ kind, lasts }, { name }) {
-      const [at, peer] = [clock.now() - begun, kind === 'no-bootstrap' ? 'bootstrap' : name]
+      const at = clock.now() - begun
+      const peer = kind === 'no-bootstrap' ? 'bootstrap' : name
       output.event(
         { type: 'fault', seconds: at / 1000, kind, peer, lasts: lasts / 1000 },
         `${formatDuration(at).padStart(7)}  ${kind.padEnd(16)} ${peer}`,

@@ -93,7 +93,8 @@ function advise(scores: Record<Arm, Scores>): Pick<ArmComparison, 'recommended' 
       advice: `Too few examples to tell whether joining paid: pass ${LEAST_PAIRS} or more new ones with --data.`,
     }
   const joint = lead(personal, together) ? 'personal' : 'together'
-  const [gain, cost] = [lead(scores[joint], alone), lead(alone, scores[joint])]
+  const gain = lead(scores[joint], alone)
+  const cost = lead(alone, scores[joint])
   const harm = lead(base, cost ? alone : scores[joint])
   if (harm)
     return { recommended: 'base', advice: `Fine-tuning did not pay: keep the base, which is better in ${harm}.` }

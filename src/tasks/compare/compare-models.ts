@@ -1,7 +1,7 @@
 import { answersOf, answerText } from '../../compute/data/examples/answers.ts'
 import type { ExampleSet } from '../../compute/data/examples/example-set.ts'
 import { contentHash, readExamples } from '../../compute/data/examples/read-examples.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamBase } from '../../run/adapters/adapted-model.ts'
 import { storedSitePrompt } from '../../run/adapters/stored-system-message.ts'
@@ -118,12 +118,10 @@ async function exampleFiles(
   options: CompareOptions,
 ): Promise<ExampleFiles> {
   const isOwn = run && !options.data && !options.validation
-  if (isOwn && options.set?.length)
-    throw new MurmurError({ code: 'USAGE', message: '--set says how to read --data: name the files too' })
+  if (isOwn && options.set?.length) throw usage('--set says how to read --data: name the files too')
   const files = await (isOwn ? heldOutExamples(context, run) : examplesToEvaluate(run, options))
   if (files) return files
-  const message = 'Comparing models and generating answers need examples with answers: pass a file of them with --data'
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage('Comparing models and generating answers need examples with answers: pass a file of them with --data')
 }
 
 /**

@@ -48,7 +48,8 @@ function valuesOf({ each, answers, generated = 0, tokens, examples }: Scores): R
  * models count different numbers of tokens, because it cannot be compared then.
  */
 export function differencesOf(first: Scores, other: Scores, model: string): Difference[] {
-  const [ours, theirs] = [valuesOf(first), valuesOf(other)]
+  const ours = valuesOf(first)
+  const theirs = valuesOf(other)
   return (Object.keys(ours) as Metric[]).flatMap(metric => {
     const found = estimate(ours[metric].map((value, i) => value - theirs[metric][i]!))
     if (!found || (metric === 'validationLoss' && first.tokens !== other.tokens)) return []

@@ -1,6 +1,6 @@
 import type { OpenData } from '../../compute/data/open-data.ts'
 import { sha256Of } from '../../core/bytes/sha256.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import type { TaskContext } from '../context.ts'
@@ -31,18 +31,13 @@ export async function openTestSet(
   const { run, model, split, data } = source
   if (!data && !split.answers) return { ...windowsOf(source), skipped: 0, isText: true }
   const files = await (data ? examplesToEvaluate(run, { data }) : heldOutExamples(context, run))
-  if (!files)
-    throw new MurmurError({ code: 'USAGE', message: 'Expected examples with answers in --data, got documents' })
+  if (!files) throw usage('Expected examples with answers in --data, got documents')
   const set = resources.adopt(await openExamples(context, model, files), each => each.close())
   for (const warning of data ? [...files.found.warnings, ...set.warnings] : []) context.output.warn(warning)
   const trained = new Set(split.trainedHashes?.())
   const all = files.hashes?.slice(0, MOST_HELD_OUT) ?? set.notes.hashes!
   const unseen = all.filter(hash => !trained.has(hash))
-  if (unseen.length === 0)
-    throw new MurmurError({
-      code: 'USAGE',
-      message: 'This site trained on all examples in --data: name new ones, or leave it out',
-    })
+  if (unseen.length === 0) throw usage('This site trained on all examples in --data: name new ones, or leave it out')
   if (unseen.length < all.length)
     context.output.warn(`Skipped ${all.length - unseen.length} examples that this site trained on`)
   const view = commonExamples([set], unseen).views[0]!

@@ -106,7 +106,8 @@ const folded = (text: string): string =>
     .replaceAll(/(?<=\p{L})[-_\s]+(?=\p{L})|(?<=.)[.!]$|(?<=\d)\.0+$/gu, '')
 
 function isTwin(usual: AnswerCount, other: AnswerCount): boolean {
-  const [a, b] = [folded(usual.text), folded(other.text)]
+  const a = folded(usual.text)
+  const b = folded(other.text)
   if (a === b) return true
   if (usual.count < RARER * other.count || !/^\p{L}{5,}$/u.test(a)) return false
   return !withOneLess(a).isDisjointFrom(withOneLess(b))

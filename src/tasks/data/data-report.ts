@@ -12,7 +12,7 @@ import { openText } from '../../compute/data/text-data.ts'
 import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
 import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
 import { dataInit, longestContextOf } from '../../compute/trainer/open-run.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { isPersonal } from '../../core/events/personal-details.ts'
 import { tuningFormat } from '../../pretrained/tuning-format.ts'
 import { describeBase } from '../../run/model-files/cached-model-path.ts'
@@ -82,11 +82,7 @@ interface Contents {
  */
 export async function reportData(specification: RunSpecification, init: ReportInit): Promise<DataReport> {
   const { data, base, teacher } = specification
-  if (data.kind !== 'text')
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `\`murmur data\` previews text only, but this run trains on ${data.kind}`,
-    })
+  if (data.kind !== 'text') throw usage(`\`murmur data\` previews text only, but this run trains on ${data.kind}`)
   const { reading } = withLabelDefault(specification, init)
   const place = dataInit(await dataConfig(specification, { ...init, reading }), 0, init)
   const described = base && !teacher?.template ? await describeBase(base) : undefined

@@ -1,6 +1,6 @@
 import { ANSWER_KEYS } from '../../compute/data/files/read-settings.ts'
 import type { TextInput } from '../../compute/data/text-input.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
 import { parseSpecification } from '../../run/specification/parse.ts'
 
@@ -16,10 +16,7 @@ export const SITE_KEYS = ['fields', 'columns', 'format', ...ANSWER_KEYS] as cons
  */
 export function readingOf(keys: readonly (keyof Reading)[], set: readonly Override[] = []): Reading {
   const other = set.find(({ key }) => !keys.some(each => `${key}.`.startsWith(`data.${each}.`)))
-  if (other) {
-    const message = `Expected ${keys.map(key => `data.${key}`).join(' or ')} after --set, got ${other.key}`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (other) throw usage(`Expected ${keys.map(key => `data.${key}`).join(' or ')} after --set, got ${other.key}`)
   const { data } = parseSpecification('', { overrides: set })
   return Object.fromEntries(Object.entries(data).filter(([key]) => keys.includes(key as keyof Reading)))
 }

@@ -3,12 +3,11 @@ import { isWheel } from '../../core/distribution.ts'
 import { version } from '../../core/version.ts'
 import type { TaskContext } from '../context.ts'
 import { formatBytes } from '../format.ts'
-import { pytorchFinding, verifyPytorch } from './check-pytorch.ts'
+import { pytorchFinding, verifyBackends, verifyPytorch } from './check-backends.ts'
 import type { Finding } from './finding.ts'
 import { probeCompute } from './probe-backends.ts'
 import { probeMachine, probeNode } from './probe-machine.ts'
 import { probeNetwork } from './probe-network.ts'
-import { verifyBackends } from './verify-backends.ts'
 
 /** @param verify whether to also compare training steps on each backend with a reference, which gives `steps` and `report` */
 export async function checkMachine(

@@ -1,6 +1,6 @@
 import type { ExpertData } from '../../compute/data/open-data.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import { type AnyModel, streamModel } from '../../pretrained/streamed-model.ts'
 import { withExperts } from '../../run/checkpoint/checkpoint-experts.ts'
@@ -148,7 +148,7 @@ export async function evaluateThroughHosts(
   options: EvaluateOptions,
 ): Promise<Evaluation> {
   const held = paths.length === 1 && (await stagedCheckpoint(context.output, paths[0]!))
-  if (!held) throw new MurmurError({ code: 'USAGE', message: 'Expected one run with `stages` for `--borrow`' })
+  if (!held) throw usage('Expected one run with `stages` for `--borrow`')
   const model = await openSiteStage(context, paths[0]!, held)
   const onExamples = await scoreWhole(context, options, held, async () => model)
   if (onExamples) return onExamples

@@ -1,6 +1,6 @@
 import { sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
 import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { threadShare } from '../../core/machine/machine-share.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { type AnyModel, loadWhole, type StreamedModel } from '../../pretrained/streamed-model.ts'
@@ -94,8 +94,7 @@ function sizesOf(
  */
 function requireFollowed({ backend, precision, memory }: ComputeOptions): void {
   const refuse = (expected: string, got: string) => {
-    const message = `Expected ${expected} for a pretrained model, got ${got}`
-    throw new MurmurError({ code: 'USAGE', message })
+    throw usage(`Expected ${expected} for a pretrained model, got ${got}`)
   }
   if (!['auto', 'cpu', 'pytorch'].includes(backend)) refuse('--backend cpu or pytorch', backend)
   if (precision !== 'float32') refuse('--precision float32', precision)

@@ -93,9 +93,8 @@ async function wholeCheckpoint(
   options: ExportOptions,
 ): Promise<OpenedCheckpoint> {
   const found = await openForUse(path, ({ message }) => output.warn(message), { ...options, audience: 'home' })
-  if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined) {
+  if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined)
     throw usage(`--prompt selects a sequence-routed expert, but ${found.path} has none: leave it out`)
-  }
   const whole = await withAllShards({ fetchShards }, found, options.from, signal)
   return await onePath({ fetchShards }, whole, options, signal)
 }

@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import { tokenizerJson } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import { transformerOf } from '../../compute/models/registry.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { embeddingScale } from '../../pretrained/huggingface/read-peft.ts'
 import { tokenizerFiles } from '../../pretrained/huggingface/tokenizer-files.ts'
@@ -56,9 +56,7 @@ export async function writeAdapterFolder(
   staged?: StagedFiles,
 ): Promise<string[]> {
   const { model: settings } = checkpoint.specification
-  if (settings.kind !== 'adapter') {
-    throw new MurmurError({ code: 'USAGE', message: `Expected a LoRA run, got a model of kind ${settings.kind}` })
-  }
+  if (settings.kind !== 'adapter') throw usage(`Expected a LoRA run, got a model of kind ${settings.kind}`)
   const tokenizer = Buffer.from(JSON.stringify(model.tokenizer.json()))
   const whole = withExpert(checkpoint, settings)
   const adapter = {

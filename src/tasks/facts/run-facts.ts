@@ -53,7 +53,9 @@ export interface RunTimes {
  */
 export async function runTimes(directory: string, model: string, signal: AbortSignal): Promise<RunTimes | undefined> {
   const { events } = runPaths(directory)
-  let [began, steps, stepMs] = [Infinity, 0, 0]
+  let began = Infinity
+  let steps = 0
+  let stepMs = 0
   let site: string | undefined
   for await (const event of existsSync(events) ? readEvents(events, signal) : []) {
     began = Math.min(began, event.time)

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { previewRun } from '../../peer/launch.ts'
 import { readAnnouncement } from '../../peer/rounds/announcement.ts'
 import { enrolmentOf, isStanding } from '../../peer/rounds/enrolment.ts'
@@ -37,10 +37,8 @@ export async function previewInvitation(
 ): Promise<InvitationPreview> {
   const isPersonal = invitation.ticket !== undefined && !invitation.ticket.secret
   const identity = isPersonal && directory !== undefined ? runPaths(directory).identity : undefined
-  if (isPersonal && !(identity && existsSync(identity))) {
-    const message = 'This invitation is for one peer: pass the --directory whose `murmur identity` you sent'
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (isPersonal && !(identity && existsSync(identity)))
+    throw usage('This invitation is for one peer: pass the --directory whose `murmur identity` you sent')
   const network = { listen: [], announce: [], bootstrap: [], mdns: false, relay: true }
   const standing = isStanding(invitation)
   const specification = standing

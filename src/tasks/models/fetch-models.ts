@@ -1,4 +1,4 @@
-import type { FetchShards } from '../../run/checkpoint/shard-source.ts'
+import type { FetchShards } from '../../run/checkpoint/complete-model.ts'
 import type { RunOrigin } from '../../run/model-files/own-models.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { TaskContext } from '../context.ts'

@@ -1,6 +1,6 @@
 import { Decoder } from '../../compute/decoder/decoder.ts'
 import { networkOf } from '../../compute/decoder/network.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { threadShare } from '../../core/machine/machine-share.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 
@@ -16,6 +16,5 @@ export async function openDecoder(
 ): Promise<Decoder> {
   const network = networkOf(settings, model.vocabulary)
   if (network) return await Decoder.open({ network, memory, context, threads: threads ?? (await threadShare()) })
-  const message = 'Cannot evaluate this model: its head size must be a multiple of 8, or of 16 for a llama'
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage('Cannot evaluate this model: its head size must be a multiple of 8, or of 16 for a llama')
 }

@@ -52,7 +52,8 @@ export async function generateThroughHosts(
   output.warn(EXPOSURE)
   const init = { backend, threads, strict, weights, builtInWeights, context, sequences }
   const opened = await showFetching(command, shown => openFirstStage(model, later, { ...init, ...shown }))
-  const [hosts, close] = [resources.move(), opened.generator.close.bind(opened.generator)]
+  const hosts = resources.move()
+  const close = opened.generator.close.bind(opened.generator)
   // Both close at once: a pass that waits for a host ends only when the connection to that host does.
   opened.generator.close = async () => void (await Promise.all([close(), hosts.disposeAsync()]))
   return { ...opened, checkLenders: later.checkLender }

@@ -34,7 +34,8 @@ export function estimateSums(
   { tensors, stepMs }: { tensors: readonly TensorSpec[]; stepMs: number },
   { count, bandwidth, latency }: Sites,
 ): { sent: number; ms: number } {
-  const [vectors, rate] = [(2 * (count - 1)) / count, 125 * bandwidth]
+  const vectors = (2 * (count - 1)) / count
+  const rate = 125 * bandwidth
   // The sums may take `LINK_TIME` times as long as a step's computing. `lightest` is the smallest site's share of the
   // total weight, and the sites are assumed to weigh the same.
   const budget = { rank: rankSetting(averaging), bytes: (LINK_TIME * stepMs * rate) / vectors, lightest: 1 / count }
@@ -101,7 +102,8 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
     parameters,
     description: { tokensPerStep, validationExamples, hasLongAnswers },
   } = times
-  const [stepMs, batchMs] = [times.stepMs / sites.speed, times.batchMs / sites.speed]
+  const stepMs = times.stepMs / sites.speed
+  const batchMs = times.batchMs / sites.speed
   const { averaging, base: { bytes: baseBytes = 0 } = {} } = run
   const isSummed = averaging.algorithm === 'all-reduce' && traitsOf(averaging).sums && sites.count > 1
   const sums = isSummed ? estimateSums(averaging, { ...times, stepMs }, sites) : undefined
@@ -110,7 +112,8 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
   const computeMs = steps * stepMs
   const measuringMs = (most: number): number =>
     batchMs * Math.ceil(Math.min(most, validationExamples ?? batch * evaluation.batches) / batch)
-  const [curveMs, reportMs] = [measuringMs(batch * evaluation.batches), measuringMs(scoredExamples(run, tokensPerStep))]
+  const curveMs = measuringMs(batch * evaluation.batches)
+  const reportMs = measuringMs(scoredExamples(run, tokensPerStep))
   const extra = Math.min(1 / SHORT_RUN.share - 1, steps / SHORT_RUN.steps, (SHORT_RUN.time * computeMs) / curveMs)
   const validations = Math.floor(
     Math.max((steps - 1) / evaluation.every, evaluation.every === EVALUATION_STEPS.builtIn ? extra : 0),
@@ -156,7 +159,8 @@ function traffic(
   { steps, computeMs, parameters, curveMs }: Record<'steps' | 'computeMs' | 'parameters' | 'curveMs', number>,
   sites: PlannedSites,
 ): { sent: number; waitMs: number; endMs: number } {
-  const [others, rate] = [sites.count - 1, bytesPerMs(sites)]
+  const others = sites.count - 1
+  const rate = bytesPerMs(sites)
   if (others === 0 || averaging.algorithm === 'none') return { sent: 0, waitMs: 0, endMs: 0 }
   if (averaging.algorithm === 'sparse') {
     const [least, most] = SPARSE.flushMs

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { BackendChoice } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import { usesGpu } from '../../compute/trainer/uses-gpu.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/group-bounds.ts'
 import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
@@ -55,11 +55,7 @@ export async function planFineTuning(
   const [memory] = [options.memory].flat()
   const { overrides } = options
   const loaded = await loadSpecification(path, { overrides, data })
-  if (loaded.specification.teacher)
-    throw new MurmurError({
-      code: 'USAGE',
-      message: 'Cannot estimate a fine-tuning with a teacher: leave it out',
-    })
+  if (loaded.specification.teacher) throw usage('Cannot estimate a fine-tuning with a teacher: leave it out')
   await using resources = new AsyncDisposableStack()
   const directory = resources.adopt(await mkdtemp(join(tmpdir(), 'murmur-')), each =>
     rm(each, { recursive: true, force: true }),
@@ -88,7 +84,8 @@ export async function planFineTuning(
   const run = resolveDefaults(specification, { start: { parameters, isLoraOnGpu } })
   const isSecure = runFeatures(run).secure
   const described = isSecure && !options.speeds ? { peers: LEAST_MEMBERS, ...options } : options
-  const [peers, links] = [plannedPeers(described, undefined), plannedLinks(options, undefined)]
+  const peers = plannedPeers(described, undefined)
+  const links = plannedLinks(options, undefined)
   requireRoom(run, peers.length)
   const estimate = estimateRun(run, times, {
     count: peers.length,

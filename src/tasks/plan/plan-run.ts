@@ -4,7 +4,7 @@ import { openTokenizer } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import { parseTokenizer } from '../../compute/data/tokenizers/parse-tokenizer.ts'
 import { mixtureOf, transformerOf } from '../../compute/models/registry.ts'
 import type { TransformerInit } from '../../compute/models/transformer.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { type Plan, type PlanInit, planForms } from '../../experiment/plan/plan-forms.ts'
 import { timeParts } from '../../experiment/plan/time-parts.ts'
 import { loadSpecification } from '../../run/specification/load.ts'
@@ -126,10 +126,8 @@ async function timedModel(
  */
 async function languageModel({ model, data }: RunSpecification, file?: Uint8Array): Promise<TransformerInit> {
   const transformer = transformerOf(model)
-  if (!transformer || data.kind !== 'text') {
-    const message = `Expected a run with model.kind gpt or llama, which can be divided, got ${model.kind}`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (!transformer || data.kind !== 'text')
+    throw usage(`Expected a run with model.kind gpt or llama, which can be divided, got ${model.kind}`)
   const isFetched = file && data.tokenizer.kind === 'file' && data.tokenizer.sha256 !== ''
   const { vocabulary } = isFetched
     ? await parseTokenizer(file, "the run's tokenizer")

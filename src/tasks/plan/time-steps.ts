@@ -46,13 +46,16 @@ export async function timeSteps({ output, signal, clock }: TaskContext, config: 
   }
   await trainer.evaluate(signal)
   await train(STEPS.untimed)
-  const [warm, cpu] = [clock.now(), processorTime().process]
+  const warm = clock.now()
+  const cpu = processorTime().process
   let steps = 0
   while (steps < STEPS.least || (steps < STEPS.most && clock.now() - warm < STEPS.ms))
     await train(STEPS.untimed + ++steps)
-  const [trained, stepCpuMs] = [clock.now(), (processorTime().process - cpu) / steps]
+  const trained = clock.now()
+  const stepCpuMs = (processorTime().process - cpu) / steps
   await trainer.evaluate(signal)
-  const [stepMs, batchMs] = [(trained - warm) / steps, clock.now() - trained]
+  const stepMs = (trained - warm) / steps
+  const batchMs = clock.now() - trained
   return {
     description: trainer.description,
     parameters: trainer.layout.length,

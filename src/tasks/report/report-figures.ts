@@ -84,7 +84,8 @@ function medianCurve(sites: readonly ReportedSite[]): string {
 /** Returns the loss at a step, interpolated since sites validate at different steps, or undefined outside the curve. */
 function lossAt(curve: ReportedSite['curve'], step: number): number | undefined {
   const i = curve.findIndex(([at]) => at >= step)
-  const [from, to] = [curve[i - 1], curve[i]]
+  const from = curve[i - 1]
+  const to = curve[i]
   if (to?.[0] === step) return to[1]
   return from && to && from[1] + ((to[1] - from[1]) * (step - from[0])) / (to[0] - from[0])
 }
@@ -108,7 +109,8 @@ function marksOf(sites: RunReport['sites'], last: number): LineChart['marks'] {
 
 function figure(content: Omit<LineChart, 'y'>): string {
   const losses = content.lines.flatMap(({ points }) => points.flatMap(({ low, high }) => [low, high]))
-  const [low, high] = [Math.min(...losses), Math.max(...losses)]
+  const low = Math.min(...losses)
+  const high = Math.max(...losses)
   const y: ChartAxis =
     low >= FAINTEST && high > LOGARITHMIC * low
       ? { label: 'loss, logarithmic', kind: 'log', domain: [low / 2, 2 * high], format }

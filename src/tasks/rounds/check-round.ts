@@ -54,7 +54,8 @@ export async function checkRound(
   if (validation && !(await examplesToEvaluate({ ...run!, path }, options))) {
     const lossOf = async (kept: FinishedRound): Promise<number> =>
       (await textLoss(context, await open(kept), { ...options, data: [...validation] })).loss
-    const [before, after] = [await lossOf(serving), await lossOf(candidate)]
+    const before = await lossOf(serving)
+    const after = await lossOf(candidate)
     return {
       isWorse: !Number.isFinite(after) || exceedsNoise(after - before, before),
       scores: change('validationLoss', before, after),
@@ -66,7 +67,8 @@ export async function checkRound(
     const message = `Expected at least ${LEAST_PAIRS} examples in ${validation.join(', ')} to check a model, got ${compared.examples}`
     throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message })
   }
-  const [after, before] = [compared.models[0]!, compared.models[1]!]
+  const after = compared.models[0]!
+  const before = compared.models[1]!
   const loss = change('validationLoss', before.validationLoss, after.validationLoss)
   const exact = change('exactMatch', before.metrics.exactMatch, after.metrics.exactMatch)
   const isWorse = compared.differences.some(each => isClearlyWorse(each, before.validationLoss))

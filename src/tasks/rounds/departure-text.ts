@@ -9,7 +9,8 @@ import { runId } from '../../run/specification/run-id.ts'
  */
 export async function departureText(directory: string): Promise<string | undefined> {
   const paths = runPaths(directory)
-  const [enrolment, run] = [await readEnrolment(paths), await readRunSpecification(paths)]
+  const enrolment = await readEnrolment(paths)
+  const run = await readRunSpecification(paths)
   if (enrolment && hasLeft(directory, enrolment.group)) return 'This site has left all rounds for good.'
   return run && hasLeft(directory, runId(run)) ? 'This site has left the run for good.' : undefined
 }

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { isErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import { isErrorCode, MurmurError, messageOf, usage } from '../../core/errors.ts'
 import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { readService, type Service, writeService } from '../../peer/rounds/in-service.ts'
 import { ancestorsOf, isPassedOver, readHistory } from '../../run/checkpoint/ancestors.ts'
@@ -36,8 +36,7 @@ export async function followRounds(
 ): Promise<void> {
   const { output, clock, signal } = context
   const paths = runPaths(root)
-  if (!existsSync(paths.specification) && !isEnrolled(paths))
-    throw new MurmurError({ code: 'USAGE', message: `--follow needs a run directory, got ${root}` })
+  if (!existsSync(paths.specification) && !isEnrolled(paths)) throw usage(`--follow needs a run directory, got ${root}`)
   // Missing validation files are reported at once, not when the next round ends. Other errors are ignored here, because
   // how the files are read depends on the run.
   await examplesToEvaluate(undefined, options).catch((error: unknown) => {
@@ -92,7 +91,8 @@ async function roundOf(root: string, model: string | undefined): Promise<Finishe
 /** Checks the directory's current model if that is new, and records whether it is to be served. */
 async function decide(context: TaskContext, root: string, options: FollowOptions): Promise<void> {
   const { output } = context
-  const [found, current] = [await readService(root), await currentRound(root)]
+  const found = await readService(root)
+  const current = await currentRound(root)
   if (!current || found?.considered === current.model) return
   const stored = await serviceToCompare(root, current, found)
   // For a moment, a round is in neither place while it moves to `rounds/`.

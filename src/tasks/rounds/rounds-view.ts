@@ -58,9 +58,11 @@ const MOST_SITES = 8
  */
 export async function readRoundsView(root: string, reached?: readonly string[]): Promise<RoundsView | undefined> {
   const paths = runPaths(root)
-  const [kept, { accepted, refused }] = [await storedRounds(root), await readTerms(root)]
+  const kept = await storedRounds(root)
+  const { accepted, refused } = await readTerms(root)
   if (kept.length < 2 && !isEnrolled(paths) && !refused) return undefined
-  const [current, service] = [await currentRound(root), await readService(root)]
+  const current = await currentRound(root)
+  const service = await readService(root)
   const summaryOf = async ({ round, run, model, directory, specification }: StoredRound): Promise<RoundSummary> => ({
     round,
     run,

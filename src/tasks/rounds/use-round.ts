@@ -1,4 +1,4 @@
-import { MurmurError, usage } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { readService, writeService } from '../../peer/rounds/in-service.ts'
 import { currentRound, type FinishedRound, finishedRound } from '../../run/checkpoint/stored-rounds.ts'
 import type { TaskContext } from '../context.ts'
@@ -62,9 +62,5 @@ async function runHook(
   signal.addEventListener('abort', stop)
   const code = await command.ended.finally(() => signal.removeEventListener('abort', stop))
   signal.throwIfAborted()
-  if (code !== 0)
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `--hook ended with exit code ${code ?? 'none'} for round ${round}`,
-    })
+  if (code !== 0) throw usage(`--hook ended with exit code ${code ?? 'none'} for round ${round}`)
 }

@@ -6,7 +6,7 @@ import { tokenTime } from '../../compute/decoder/token-time.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { calibrate } from '../../compute/generate/calibrate.ts'
 import type { ConfidenceCurve } from '../../compute/generate/confidence.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { neededMemory } from '../../pretrained/blocks/needed-memory.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import type { Variant } from '../../pretrained/variants/family-file.ts'
@@ -96,6 +96,5 @@ export async function measureVariant(
 export function requireNetwork({ settings, model }: Pick<LanguageModel, 'settings' | 'model'>): Network {
   const network = networkOf(settings, model.vocabulary)
   if (network) return network
-  const message = 'Expected a gpt or llama whose head size is a multiple of 8, or of 16 for a llama'
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage('Expected a gpt or llama whose head size is a multiple of 8, or of 16 for a llama')
 }

@@ -21,7 +21,8 @@ export interface TrainingPlanInit {
 /** The longest sequence in tokens, unless the model's run has its own. */
 const CONTEXT = { documents: 128, examples: 1024 }
 /** The size of a batch: in tokens for documents, and in examples otherwise. */
-const [TOKENS, EXAMPLES] = [256, 4]
+const TOKENS = 256
+const EXAMPLES = 4
 /**
  * The learning rate relative to the weights' root mean square. Values of 8 bits lie 16 times as close as those of 4.
  */

@@ -4,7 +4,7 @@ import { type Branch, branchesOf } from '../../compute/pruning/branches.ts'
 import { chooseUnits, largestShare } from '../../compute/pruning/choose-units.ts'
 import { pruneModel, type Transformer } from '../../compute/pruning/prune-model.ts'
 import { unitImportance } from '../../compute/pruning/unit-importance.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { learnedText } from '../../run/model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
 
@@ -30,10 +30,7 @@ export class Pruner {
     const settings = transformerOf(model.settings)
     if (!settings || mixtureOf(settings)) {
       const found = settings ? 'a mixture of experts' : `one of kind ${model.settings.kind}`
-      throw new MurmurError({
-        code: 'USAGE',
-        message: `Expected a gpt or llama without experts to prune, got ${found}`,
-      })
+      throw usage(`Expected a gpt or llama without experts to prune, got ${found}`)
     }
     this.#model = model
     this.#init = init

@@ -36,7 +36,8 @@ export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum
 }
 
 /** The most tokens in a sequence, and the number of sequences in a step. */
-const [CONTEXT, BATCH] = [128, 4]
+const CONTEXT = 128
+const BATCH = 4
 /** The learning rate times the model's width. It is a tenth of what suits random parameters. */
 const RATE_BY_WIDTH = 0.1
 

@@ -4,7 +4,7 @@ import { openTokenizer } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import { parseTokenizer } from '../../compute/data/tokenizers/parse-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
 import { expertsOf, transformerOf } from '../../compute/models/registry.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { random } from '../../core/math/random.ts'
 import { withDeadline } from '../../core/time/deadline.ts'
 import type { Status } from '../../network/membership/status.ts'
@@ -130,6 +130,5 @@ async function tokenizerOf({ data }: RunSpecification, file: Uint8Array | undefi
 
 function requireWhole(specification: RunSpecification): void {
   if (!divisionOf(specification) && expertsOf(specification.model) === undefined) return
-  const message = "This run's model is split across peers: pass the peers' run directories instead of an invitation"
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage("This run's model is split across peers: pass the peers' run directories instead of an invitation")
 }

@@ -43,7 +43,7 @@ import { readReport } from '../../../src/run/records/report-files.ts'
 import { parseSpecification } from '../../../src/run/specification/parse.ts'
 import { runId } from '../../../src/run/specification/run-id.ts'
 import { readBaseline } from '../../../src/tasks/chaos/baseline.ts'
-import { readLoopComparison } from '../../../src/tasks/compare/loop-comparison.ts'
+import { readLoopComparison } from '../../../src/tasks/compare/arm-store.ts'
 import { murmurInProcess } from '../../support/murmur-in-process.ts'
 import { runFolder } from '../../support/run-folder.ts'
 

@@ -47,7 +47,8 @@ export function documentSource(
   settings: ReadSettings,
 ): TokenSource {
   const { begins, ends } = format
-  const [before, after] = [Int32Array.from(begins), Int32Array.from(ends.slice(0, 1))]
+  const before = Int32Array.from(begins)
+  const after = Int32Array.from(ends.slice(0, 1))
   const end = after.length > 0 ? tokenizer.decode(after) : ''
   const hasBegin = (tokens: Int32Array): boolean => before.every((token, i) => tokens[i] === token)
   let marks: TemplateMarks | undefined

@@ -71,7 +71,8 @@ export async function openDocuments(
 
 function withoutCopies(all: Documents, isCopy: Uint8Array, files: readonly SurveyedFile[]): Documents {
   const segments: Segment[] = []
-  let [start, end] = [0, 0]
+  let start = 0
+  let end = 0
   for (const [i, length] of all.sizes.entries()) {
     if (!isCopy[i] && isCopy[i - 1] === 0) segments.at(-1)!.length += length
     else if (!isCopy[i]) segments.push({ start, length })

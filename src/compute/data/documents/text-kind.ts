@@ -27,7 +27,8 @@ const PASSAGE = 32
 const USUAL = 0.97
 
 /** A question needs `LEAST` words to say anything of its kind, and only its last `MOST` are looked at. */
-const [LEAST, MOST] = [4, 64]
+const LEAST = 4
+const MOST = 64
 
 /** The characters allowed for a word. A long question is cut into words only as far as these reach. */
 const LONGEST_WORD = 32

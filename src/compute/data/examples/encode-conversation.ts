@@ -79,7 +79,9 @@ export class ConversationEncoder {
     let lacksReasoning = false
     for (const [i, turn] of turns.entries()) {
       if (!turn.isTrained) continue
-      const [before, rendered, content] = [render(i, true), render(i + 1), messageText(this.#chat, turn)]
+      const before = render(i, true)
+      const rendered = render(i + 1)
+      const content = messageText(this.#chat, turn)
       if (isHopeless(rendered)) return { tokens: history.tokens, trained, needed: wholeLength() }
       const { reasoning_content: reasoning } = turn
       const text = withReasoning({ before, text: rendered, content }, reasoning, this.#chat.source?.jinja)

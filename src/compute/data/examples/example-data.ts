@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../core/errors.ts'
+import { MurmurError, usage } from '../../../core/errors.ts'
 import type { Random } from '../../../core/math/random.ts'
 import type { BatchSource } from '../batches.ts'
 import { textBytes } from '../chat/text-format.ts'
@@ -35,12 +35,10 @@ export async function exampleData(
   config: SplitSettings,
   init: OpenDataInit,
 ): Promise<OpenData> {
-  if (hasLabelSkew(config)) {
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `Expected data.partition iid for examples, got ${config.partition}: give each peer a file of its own instead`,
-    })
-  }
+  if (hasLabelSkew(config))
+    throw usage(
+      `Expected data.partition iid for examples, got ${config.partition}: give each peer a file of its own instead`,
+    )
   const set = await ExampleSet.open(found.files, input, init.context)
   let own: ExampleSet | undefined
   try {
@@ -169,7 +167,8 @@ function viewOf(
 
 /** Draws every example once in each epoch, shuffled anew. The saved state is the epoch and the position in it. */
 function epochs({ count, batch }: Examples, batchSize: number, random: Random): Omit<BatchSource, 'close'> {
-  let [epoch, position] = [0, 0]
+  let epoch = 0
+  let position = 0
   let order: number[] | undefined
   const draw = (): number => {
     if (position >= count) [epoch, position, order] = [(epoch + 1) >>> 0, 0, undefined]

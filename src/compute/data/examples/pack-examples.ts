@@ -72,9 +72,11 @@ export function sharedPrefix(group: readonly Example[]): number {
 
 function packOf(group: readonly Example[], shape: PackShape): Pack {
   const inputs = new Int32Array(shape.tokens)
-  const [rows, targets] = [new Int32Array(shape.targets), new Int32Array(shape.targets)]
+  const rows = new Int32Array(shape.targets)
+  const targets = new Int32Array(shape.targets)
   const shared = sharedPrefix(group)
-  let [row, count] = [0, 0]
+  let row = 0
+  let count = 0
   for (const { tokens, trained } of group) {
     for (let at = row === 0 ? 0 : shared; at < tokens.length - 1; at++, row++) {
       inputs[row] = tokens[at]!
@@ -99,7 +101,8 @@ export function packedAttention(
   const mask = new Float32Array(size * size).fill(-1e9)
   let row = 0
   for (const length of [prefix, ...sizes]) {
-    const [start, seen] = [row, Math.min(row, prefix)]
+    const start = row
+    const seen = Math.min(row, prefix)
     for (; row < start + length; row++) {
       positions[row] = seen + row - start
       mask.fill(0, row * size, row * size + seen).fill(0, row * size + start, row * size + row + 1)

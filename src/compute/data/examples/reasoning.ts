@@ -1,6 +1,7 @@
 import type { TemplateMessage } from '../chat/chat-template.ts'
 
-const [OPEN, CLOSE] = ['<think>', '</think>']
+const OPEN = '<think>'
+const CLOSE = '</think>'
 
 export interface RenderedAnswer {
   /** The rendered prompt, which comes before the answer. */

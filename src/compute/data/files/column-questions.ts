@@ -121,7 +121,8 @@ const promptColumns = ({ values, unread }: Row): string[] =>
  */
 function requireNoExample(row: Row, column: string): void {
   const { values, unread, place } = row
-  const [prompt, completion] = [promptColumns(row), unread.find(mayHoldAnswer)]
+  const prompt = promptColumns(row)
+  const completion = unread.find(mayHoldAnswer)
   if (prompt.length === 0 || completion === undefined) return
   const isRendered = prompt.some(name => textsOf(values[name]).length > 0 && isWithin(values[name], values[column]))
   const system = unread.filter(name => normalised(name) === 'system')
@@ -134,7 +135,8 @@ function requireNoExample(row: Row, column: string): void {
 
 /** Does the check of `requireNoExample` for a record with a `label`, which makes `text` the prompt. */
 function requireHiddenLabel({ values, schema: { columns }, place }: Row): void {
-  const [text, label] = [columns.prompt!, columns.completion!]
+  const text = columns.prompt!
+  const label = columns.completion!
   const names = Object.keys(values)
   const prompt = names.filter(name => mayHoldPrompt(name, names))
   const parts = prompt.flatMap(name => textsOf(values[name]))

@@ -239,7 +239,8 @@ export async function* readRecords(
     last = { key, schema }
     if (file.split && splitOfRecord(record, schema, file) !== file.split) continue
     requireKnownSplit(record, schema, file)
-    const [values, names] = [record.value as DataRecord['values'], fieldNames(record)]
+    const values = record.value as DataRecord['values']
+    const names = fieldNames(record)
     const read = [...columnsRead(schema), ...headsOf(names, settings), file.splits && splitColumn(record, schema, file)]
     const unread = names.filter(name => !read.includes(name) && !isHarmless(name, values, schema))
     const found = { values, schema, place: record.place, unread, doubt: record.doubt }

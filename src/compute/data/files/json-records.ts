@@ -53,7 +53,8 @@ export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit):
  * Whether an object holds records by id. Their fields may be unknown, so that the error names those and not the ids.
  */
 function isById(record: RawRecord, { recognises }: JsonInit): boolean {
-  const [ids, records] = [Object.keys(record.value as object), Object.values(record.value as object)]
+  const ids = Object.keys(record.value as object)
+  const records = Object.values(record.value as object)
   if (records.length === 0 || !records.every(isMapping) || recognises(ids)) return false
   // These hold a table for each split, or a column each.
   const isSplit = (id: string): boolean => !/\d/.test(id) && splitOfName(id, { isWhole: true }) !== undefined
@@ -88,7 +89,8 @@ const isByColumn = (record: RawRecord, { recognises }: JsonInit): boolean =>
   recognises(columnsOf(record).map(([name]) => name))
 
 function* rowsOf(table: RawRecord): Generator<RawRecord> {
-  const [columns, { path }] = [columnsOf(table), table.place]
+  const columns = columnsOf(table)
+  const { path } = table.place
   const unread = Object.keys(table.value as object).filter(key => !columns.some(([name]) => name === key))
   const rows = [...new Set(columns.flatMap(([, cells]) => Object.keys(cells)))]
   if (columns.some(([, cells]) => Array.isArray(cells) && cells.length !== rows.length))

@@ -162,7 +162,8 @@ function turnsOf(given: unknown, field: string, place: Place, reading: Reading):
         place,
         `expected the role system, user, assistant or tool in message ${i + 1}, found ${JSON.stringify(name.slice(0, 40))}`,
       )
-    const [content, isAnswer] = [message.content ?? message.value, role === 'assistant']
+    const content = message.content ?? message.value
+    const isAnswer = role === 'assistant'
     const isCall = name.trim().toLowerCase() === 'function_call'
     const isJson = isMapping(content) ? content.type !== 'text' : isAnswer && isExtracted(content)
     if (isJson && !isCall && role !== 'tool') reading.onStructure?.()

@@ -35,7 +35,8 @@ export async function surveyRows(
 ): Promise<RowMarks> {
   const splits: Counts = {}
   const tallies = new Map<string, Tally>()
-  let [rows, unrated] = [0, 0]
+  let rows = 0
+  let unrated = 0
   for await (const record of records) {
     rows++
     add(splits, record.split ?? 'other', 1)

@@ -38,7 +38,8 @@ export const isLargeObject = ({ message }: MurmurError): boolean => message.incl
 /** The keys of the outermost object that hold an object, or a list of objects. */
 function membersOf(head: string): { key: string; isList: boolean; index: number }[] {
   const members: ReturnType<typeof membersOf> = []
-  let [depth, isInString] = [0, false]
+  let depth = 0
+  let isInString = false
   for (const { 0: token, index } of head.matchAll(/\\.|["{}[\]]/g)) {
     if (token === '"') isInString = !isInString
     if (isInString) continue

@@ -63,7 +63,8 @@ export const askedCells = (values: Values, schema: RecordSchema): unknown[] =>
 /** Whether nothing is lost without this column: it is an id, a part of the format that is never trained on, or a copy of what is read. */
 export function isHarmless(name: string, values: Values, schema: RecordSchema): boolean {
   const { completion, messages, text } = schema.columns
-  const [word, answer] = [normalised(name), normalised(completion ?? messages ?? text ?? '')]
+  const word = normalised(name)
+  const answer = normalised(completion ?? messages ?? text ?? '')
   if (isBookkeeping(name) || word === 'rejected_response' || (word === 'label' && answer === 'label_text')) return true
   if (/^(chosen|preferred_output)$/.test(answer) && /rejected|non_preferred|chosen/.test(word)) return true
   if (text || schema.name === 'data.fields') return false

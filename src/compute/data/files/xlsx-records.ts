@@ -73,7 +73,8 @@ function namedTables(sheets: readonly Sheet[], { names, isHeader }: NamedColumns
     if (sheet.isHidden) return []
     if (isHeader(Object.values(cells))) return { sheet, header: row, names: cells }
     const used = Array.from(new Set(sheet.rows.values().flatMap(Object.keys)), numberOf)
-    const [first, last] = [Math.min(...used), Math.max(...used)]
+    const first = Math.min(...used)
+    const last = Math.max(...used)
     const start = last > names.length ? first : 1
     if (last > names.length && last - first + 1 !== names.length) {
       const problem = `found cells in the columns ${lettersOf(first)} to ${lettersOf(last)} where data.columns has ${plural(names.length, 'name')}`

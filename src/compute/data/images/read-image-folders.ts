@@ -39,7 +39,8 @@ export async function readImageFolders(
   for (const set of sets) {
     start = labels.length
     for await (const [file, { header, image }] of eachImage(set, decode, cache)) {
-      const [label, hash] = [labelOf(file), sha256Of(image)]
+      const label = labelOf(file)
+      const hash = sha256Of(image)
       const twin = seen.get(hash)
       if (twin !== undefined) {
         const reason = twin < start ? 'also in the validation set' : 'duplicate'
@@ -102,7 +103,8 @@ function labeller(classes: readonly string[]): (file: CorpusDocument) => number 
 }
 
 function allocate(count: number, inputs: number): Uint8Array {
-  const [needed, available] = [count * inputs, obtainableMemory()]
+  const needed = count * inputs
+  const available = obtainableMemory()
   if (needed <= available) return new Uint8Array(needed)
   throw new MurmurError({
     code: 'USAGE',

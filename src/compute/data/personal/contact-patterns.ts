@@ -1,7 +1,15 @@
 import type { DetailKind } from '../../../core/events/personal-details.ts'
 import { ESCAPE, type Finder, type Finding, IN_WORD, matchesOf } from './finding.ts'
-import { type DigitRun, isQuantity } from './quantities.ts'
-import { cardsIn, digitsOf, hasIssuer, isIban, isPhone, leadingIban } from './valid-numbers.ts'
+import {
+  cardsIn,
+  type DigitRun,
+  digitsOf,
+  hasIssuer,
+  isIban,
+  isPhone,
+  isQuantity,
+  leadingIban,
+} from './valid-numbers.ts'
 
 const whole = (pattern: string): RegExp =>
   new RegExp(String.raw`(?:(?<!${IN_WORD}|\\(?=[nrt]))|(?<=${ESCAPE}))(?:${pattern})(?!${IN_WORD})`, 'gv')
@@ -67,7 +75,8 @@ export const findNumbers: Finder = text => {
   const numbers = matchesOf(NUMBERS, text, first - '(+'.length).flatMap(({ 0: run, index: start, groups }) => {
     const end = start + run.length
     if (groups!.iban) return { ...verdict('account', isIban(run)), start, end }
-    const [before, after] = [text.slice(Math.max(0, start - CUE_LENGTH), start), text.slice(end, end + CUE_LENGTH)]
+    const before = text.slice(Math.max(0, start - CUE_LENGTH), start)
+    const after = text.slice(end, end + CUE_LENGTH)
     const found = groups!.number && classify({ before, run, after })
     return found ? { ...found, start, end } : []
   })

@@ -16,7 +16,8 @@ import type { Redaction } from './redaction.ts'
 const VERSION = 3
 
 /** Characters of a file that are searched at a time, and how many of them again with the next: more than a private key has. */
-const [BLOCK, OVERLAP] = [128 * 1024, 12 * 1024]
+const BLOCK = 128 * 1024
+const OVERLAP = 12 * 1024
 
 /** A finding in its text. */
 export interface Detail extends Finding {
@@ -95,7 +96,8 @@ export class Redactor {
 
   /** Redacts a file's text, and yields it in new pieces that cut no detail in two. */
   async *pieces(pieces: AsyncIterable<string>, onDetail?: OnDetail): AsyncGenerator<string> {
-    let [rest, line] = ['', 1]
+    let rest = ''
+    let line = 1
     const take = (border: number): string => {
       const findings = this.detector.in(rest.slice(0, BLOCK)).filter(({ start }) => start < border)
       const text = rest.slice(0, Math.max(border, findings.at(-1)?.end ?? 0))

@@ -21,7 +21,8 @@ export function hashDocuments(
     const size = sizes[index]!
     start += size
     if (!isWanted(size)) return -1 - index
-    let [low, high] = [seed ^ 0x243f6a88, size ^ Math.imul(seed, 0x13198a2f)]
+    let low = seed ^ 0x243f6a88
+    let high = size ^ Math.imul(seed, 0x13198a2f)
     for (let at = start - size; at < start; at += BLOCK) {
       const block = buffer.subarray(0, Math.min(BLOCK, start - at))
       tokens.read(at, block)

@@ -70,7 +70,9 @@ export async function tokenise(
   const total = source.files.reduce((sum, { bytes }) => sum + bytes, 0)
   const notes: TokenNotes = { counts: [], bytes: 0 }
   const unread = new Set<string>()
-  let [before, done, reported] = [0, 0, 0]
+  let before = 0
+  let done = 0
+  let reported = 0
   const report = async (): Promise<void> => {
     if (done - reported < Math.min(REPORT_BYTES, Math.max(1, total - reported))) return
     reported = done

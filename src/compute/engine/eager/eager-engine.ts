@@ -13,12 +13,12 @@ import {
   gradientTensors,
   type InferenceGraph,
   type InferenceMemory,
+  type Measurement,
   type TrainingGraph,
   type TrainingMemory,
 } from '../engine.ts'
 import { lossAndGradients } from '../gradients.ts'
 import { sizeOf } from '../graph.ts'
-import type { Measurement } from '../measurement.ts'
 import { missingKernel } from '../missing-kernel.ts'
 import { Orthogonalizers } from '../orthogonalize.ts'
 import { registerGradients } from '../tfjs-gradients.ts'

@@ -1,7 +1,6 @@
 import type { Model } from '../../models/model.ts'
-import type { Batch, TracedBackend, TrainingMemory } from '../engine.ts'
+import type { Batch, Measurement, TracedBackend, TrainingMemory } from '../engine.ts'
 import { evaluationGraph, measurementOf } from '../evaluation-graph.ts'
-import type { Measurement } from '../measurement.ts'
 import { openSession } from '../open-session.ts'
 import { optimize } from '../optimize.ts'
 import type { Session } from '../session.ts'

@@ -1,6 +1,5 @@
 import * as z from 'zod'
-import { headSizeOf } from '../../../compute/models/block-sizes.ts'
-import { MOST_LAYERS } from '../../../compute/models/transformer-settings.ts'
+import { headSizeOf, MOST_LAYERS } from '../../../compute/models/transformer-settings.ts'
 import { type Fields, readFields } from '../../read-fields.ts'
 import type { Config } from '../architecture.ts'
 import { readRope, writeScaling } from './config-rope.ts'

@@ -1,6 +1,5 @@
 import * as z from 'zod'
-import { headSizeOf } from '../../../compute/models/block-sizes.ts'
-import { MOST_LAYERS } from '../../../compute/models/transformer-settings.ts'
+import { headSizeOf, MOST_LAYERS } from '../../../compute/models/transformer-settings.ts'
 import type { StoredValues } from '../../gguf/header-bytes.ts'
 import { type StoredModel, type StoredSettings, translated, type Vectors } from '../../gguf/stored-model.ts'
 import { type Fields, readFields, refuseUnknown } from '../../read-fields.ts'

@@ -1,6 +1,5 @@
-import { headSizeOf } from '../../../compute/models/block-sizes.ts'
 import type { ModelConfig } from '../../../compute/models/registry.ts'
-import { LONGEST_CONTEXT } from '../../../compute/models/transformer-settings.ts'
+import { headSizeOf, LONGEST_CONTEXT } from '../../../compute/models/transformer-settings.ts'
 
 export type LlamaConfig = Extract<ModelConfig, { kind: 'llama' }>
 

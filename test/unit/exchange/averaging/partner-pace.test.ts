@@ -1,6 +1,6 @@
 import test from 'ava'
 import { ExchangeBudget } from '../../../../src/exchange/averaging/exchange-budget.ts'
-import { PartnerPace } from '../../../../src/exchange/averaging/partner-pace.ts'
+import { PartnerPace } from '../../../../src/exchange/averaging/in-pairs.ts'
 
 test('a partner that can afford less than this peer is never asked too often', t => {
   let now = 0

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { decodePlaces, encodePlaces, placesLength } from '../../../../src/exchange/compression/elias-fano.ts'
-import { randomPlaces } from '../../../../src/exchange/compression/random-k.ts'
+import { randomPlaces } from '../../../../src/exchange/compression/sparsifiers.ts'
 
 test('places come back, in as many bytes as k and n say', t => {
   for (const n of [1, 2, 7, 64, 1000, 4096, 1_000_000, 2 ** 32 - 1]) {

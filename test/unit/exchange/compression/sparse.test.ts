@@ -3,8 +3,7 @@ import { random } from '../../../../src/core/math/random.ts'
 import type { Codec, Encoding } from '../../../../src/exchange/compression/codec.ts'
 import { float32 } from '../../../../src/exchange/compression/float32.ts'
 import { int8 } from '../../../../src/exchange/compression/int8.ts'
-import { randomK, randomPlaces } from '../../../../src/exchange/compression/random-k.ts'
-import { topK } from '../../../../src/exchange/compression/top-k.ts'
+import { randomK, randomPlaces, topK } from '../../../../src/exchange/compression/sparsifiers.ts'
 
 function coded(codec: Encoding, values: Float32Array): Float32Array {
   const into = new Float32Array(values.length).fill(9)

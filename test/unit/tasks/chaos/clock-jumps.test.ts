@@ -1,5 +1,5 @@
 import test from 'ava'
-import { ClockJumps } from '../../../../src/tasks/chaos/clock-jumps.ts'
+import { ClockJumps } from '../../../../src/tasks/chaos/survival.ts'
 
 test('a lost connection counts only after a jump has ended, and where nothing else explains it', t => {
   const peer = (id: string, steppedAt = 1e6) => ({

@@ -5,8 +5,8 @@ import { delimiter, dirname, join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { missingLibraries, runtimeFolder } from '../../../../src/compute/engine/cuda-libraries.ts'
 import { compareWithCpu, type Trial, worstDeviation } from '../../../../src/compute/trainer/trial-steps.ts'
+import { stepFinding } from '../../../../src/tasks/doctor/check-backends.ts'
 import { INSTALL_COMMANDS } from '../../../../src/tasks/doctor/probe-backends.ts'
-import { stepFinding } from '../../../../src/tasks/doctor/verify-backends.ts'
 import { optional } from '../../../support/prerequisites.ts'
 
 const onLinux = optional(process.platform === 'linux' && process.arch === 'x64' ? undefined : 'CUDA needs Linux x64')
