@@ -71,12 +71,10 @@ class End implements LocalEnd {
 
   async write(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     for await (const chunk of source) {
-      // A chunk with a buffer of its own is not changed once it has been yielded, so it can arrive as it is.
-      const isOwn = chunk.buffer instanceof ArrayBuffer && chunk.buffer.byteLength === chunk.byteLength
       for (let at = 0; at < chunk.byteLength; at += CHUNK_BYTES) {
         await this.#waitWhile(() => this.#isFull(), signal)
         if (this.#closed) throw channelBroken(this.#peer, 'is closed for writing')
-        this.#send(isOwn ? chunk.subarray(at, at + CHUNK_BYTES) : chunk.slice(at, at + CHUNK_BYTES))
+        this.#send(chunk.slice(at, at + CHUNK_BYTES))
         await this.#waitWhile(() => this.#underWay > this.#wire.buffer, signal)
       }
     }
