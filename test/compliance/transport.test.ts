@@ -32,8 +32,8 @@ transportSuite(
     const network = simulatedNetwork({ time, random: stream, links }, { neighbours: 0 })
     return { make: async name => network.transport(name), nowhere: () => '/simulated/nobody' }
   },
-  `import { random } from ${source('../core/random.ts')}
-   import { VirtualTime } from ${source('../core/virtual-time.ts')}
+  `import { random } from ${source('../core/math/random.ts')}
+   import { VirtualTime } from ${source('../core/time/virtual-time.ts')}
    import { createLinks } from ${source('simulation/links.ts')}
    import { simulatedNetwork } from ${source('simulation/simulated-network.ts')}
    const time = new VirtualTime()
