@@ -6,7 +6,7 @@ import { createOptimizer, type OptimizerConfig } from './registry.ts'
 
 /**
  * The settings that turn a gradient into an update. They travel as one object from run.yaml to every replica and
- * expert, so a new one is declared here, and otherwise appears only where it is applied.
+ * expert, so a new one is declared here, and nothing has to pass it on.
  */
 export interface UpdateSettings {
   optimizer: OptimizerConfig

@@ -126,6 +126,17 @@ export class HostedAveraging {
     if (!this.averager.shared) this.#vectors.release()
   }
 
+  /** Whether the averager by itself gives all its hosts the same values, which then need no final mean. */
+  get endsWithOneModel(): boolean {
+    return this.averager.shared !== undefined
+  }
+
+  /** Whether updates that a site made while it was away have yet to arrive; undefined if the averager has no backlog. */
+  lacksBacklogOf(peer: PeerId): boolean | undefined {
+    const { shared } = this.averager
+    return shared && (shared.lacksBacklogOf?.(peer) ?? false)
+  }
+
   /** Wraps a transport, so that it neither opens nor answers streams with a peer that holds another model version. */
   #gated(transport: Transport): Transport {
     const admit = async (peer: PeerId, signal: AbortSignal): Promise<void> => {

@@ -21,6 +21,8 @@ export interface AveragingRules {
   needsEqualState: boolean
   /** Whether sites swap one shard at a time, so that an exchange mixes both sides. */
   mixesShards: boolean
+  /** Whether it averages among one set of hosts at a time, so that routed experts need an averager of their own. */
+  hasOneGroup: boolean
   weighsSites: boolean
   /** Whether the others can go on when a site withdraws. Averaging rounds need all their members. */
   allowsWithdrawal: boolean
@@ -41,6 +43,7 @@ export function rulesOf({ averaging }: { averaging: Averaging }): AveragingRules
     synchronous,
     rejoinsOutcasts = false,
     mixesShards = false,
+    oneGroup = false,
   } = traitsOf(averaging)
   const every = 'every' in averaging ? averaging.every : 1
   return {
@@ -52,6 +55,7 @@ export function rulesOf({ averaging }: { averaging: Averaging }): AveragingRules
     needsGradients: gradients,
     needsEqualState: sums,
     mixesShards,
+    hasOneGroup: oneGroup,
     weighsSites: weights,
     allowsWithdrawal: weights && !synchronous,
     rejoinsOutcasts,

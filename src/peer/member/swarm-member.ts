@@ -300,7 +300,7 @@ export class SwarmMember {
   /** The shards that end with a final mean, grouped by the peers that host them too. */
   get shardGroups(): readonly ShardGroup[] {
     const groups = this.#groups()
-    if (this.averaging.averager.shared) return groups.slice(1)
+    if (this.averaging.endsWithOneModel) return groups.slice(1)
     // A mixture's trunk and experts have different hosts, and each mean counts by itself.
     return groups.length === 1 ? inPieces(groups[0]!) : groups
   }

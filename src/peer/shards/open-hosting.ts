@@ -1,9 +1,9 @@
 import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
-import { traitsOf } from '../../core/combinations/algorithms.ts'
 import type { AveragerFactory } from '../../exchange/averager.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { type Hosting, WholeModel } from '../member/hosting.ts'
+import { rulesOf } from '../member/rules.ts'
 import { CopiedExperts } from './copies/copied-experts.ts'
 import { CutModel } from './hosting/cut-model.ts'
 import { PinnedExperts } from './hosting/pinned-experts.ts'
@@ -16,7 +16,7 @@ import { onTrunk } from './hosting/trunk-averager.ts'
  */
 export function amongHosts(factory: AveragerFactory, run: RunSpecification): AveragerFactory {
   const { experts, copies } = runFeatures(run)
-  return (experts || copies) && traitsOf(run.averaging).oneGroup ? onTrunk(factory) : factory
+  return (experts || copies) && rulesOf(run).hasOneGroup ? onTrunk(factory) : factory
 }
 
 /** Chooses the implementation for the way in which the run's model is split. @throws MurmurError `USAGE` */

@@ -155,8 +155,7 @@ export class PeerModelTracker {
 
   /** Whether a site has brought work that averaging has yet to bring into this model. */
   isUnmixed(peer: PeerId): boolean {
-    const { shared } = this.#c.member.averaging.averager
-    return shared ? (shared.lacksBacklogOf?.(peer) ?? false) : Boolean(this.#met.get(peer)?.unmixed)
+    return this.#c.member.averaging.lacksBacklogOf(peer) ?? Boolean(this.#met.get(peer)?.unmixed)
   }
 
   /** Gives this site's model a new id, and forgets all comparisons. Call it when the site has adopted another model. */
