@@ -252,11 +252,14 @@ export class Pacer {
     return Math.min(this.awayMs, this.#lastCall < Infinity ? LAST_CALL_MS : Infinity)
   }
 
-  /** Whether a site is waiting for a third one, and so is not to blame. The `ms` count towards `MOST_PLEADED_MS`. */
+  /**
+   * Whether a site is waiting for a third one or for its exchanges, and so is not to blame. Those may be queued behind
+   * another site's slow link. The `ms` count towards `MOST_PLEADED_MS`.
+   */
   #pleads(site: Site, ms: number): boolean {
     const { roster, self } = this.#c
-    const wait = roster.isPresent(site) && site.report?.wait
-    if (!wait || wait.sites.some(({ peer }) => peer === self)) return false
+    const { wait, progress } = (roster.isPresent(site) && site.report) || {}
+    if (!(progress?.waitsForNetwork || wait?.sites.every(({ peer }) => peer !== self))) return false
     this.#pleadedMs.set(site, (this.#pleadedMs.get(site) ?? 0) + ms)
     return this.#pleadedMs.get(site)! < MOST_PLEADED_MS
   }
