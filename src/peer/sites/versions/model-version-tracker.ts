@@ -60,6 +60,8 @@ export class ModelVersionTracker {
   done: number
   /** The number of this site's steps since it started or adopted a model. */
   newSteps = 0
+  /** The number of this site's steps in the model that it last replaced. A partner may have averaged with that one. */
+  replacedSteps = 0
   /** The value of `done` just after the site followed a rollback in this session; 1 if it has followed none. */
   rolledBackTo = 1
   /**
@@ -217,6 +219,7 @@ export class ModelVersionTracker {
     if (!retainsOwn) this.#sums.clear()
     const isRollback = version.rollbacks > this.rollbacks
     if (isRollback) this.rolledBackTo = done
+    this.replacedSteps = isRollback ? 0 : stepsOf(own, this.#c.self)
     this.rollbacks = version.rollbacks
     this.done = done
     this.#work = workOf(version)

@@ -434,7 +434,8 @@ export class PeerModelTracker {
 
   /**
    * Adds the step counts of a level site's version to this site's. Other level sites are skipped, since they speak for
-   * themselves. This site's own count may rise too, if it forgot its last steps in a restart.
+   * themselves. This site's own count may rise too, if it forgot its last steps in a restart, or gave them up for a model
+   * that they had yet to reach.
    */
   #merge({ peer, version, step, forgotten }: Met): void {
     const { history, transport } = this.#c
@@ -443,7 +444,8 @@ export class PeerModelTracker {
     const [own, { id }] = [history.version, transport]
     for (const site of Object.keys(own.sites))
       if (site !== id && !this.#isLevel(site)) history.credit(site, stepsOf(version, site))
-    if (this.#init.resumed && forgotten && !history.isOvercounted) history.credit(id, forgotten + history.newSteps)
+    if (forgotten && !history.isOvercounted && (this.#init.resumed || forgotten <= history.replacedSteps))
+      history.credit(id, forgotten + history.newSteps)
   }
 
   /** Counts a level site's steps up to `step` as being in this model. Returns false if they have not arrived here. */
