@@ -1,6 +1,7 @@
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { Departure, SiteReport } from '../member/site-report.ts'
+import type { Site } from '../sites/roster.ts'
 import type { OwnProgress } from './own-progress.ts'
 import type { OwnReport } from './own-report.ts'
 import type { Trackers } from './trackers.ts'
@@ -22,6 +23,7 @@ export interface OthersComponents
     | 'plan'
     | 'pace'
     | 'agreement'
+    | 'earlyEnd'
   > {
   ownReport: Pick<OwnReport, 'publish'>
   ownProgress: Pick<OwnProgress, 'considerStopping'>
@@ -75,15 +77,26 @@ export class OthersProgress {
     // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.
     if (known?.done && (models.get(peer)?.version.rollbacks ?? Infinity) < history.rollbacks)
       known.done = Math.min(known.done, history.rolledBackTo)
-    // A finished site makes no steps, but its model follows the level sites that average with it. A large swarm's sites
-    // meet one by one, and each later one would find it left behind.
-    if (roster.isLarge && member.life.hasFinished) history.done = Math.max(history.done, roster.front())
+    if (roster.isLarge && member.life.hasFinished) this.#followLevelSites(peer)
     comparison.onReport(peer)
     weights.checkPlans()
     deliveries.onReport(peer)
     if (report.departures) onDepartures(peer, report.departures)
     ownProgress.considerStopping()
     if (member.life.isUnderWay && member.life.hasModel) policy.onReport?.()
+  }
+
+  /**
+   * A finished site makes no steps, but its model follows the level sites that average with it. A large swarm's sites
+   * meet one by one, and each later one would find it left behind. A neighbour that has made all its steps may have given
+   * them up for a model that is not as far, so only its claim says where it is.
+   */
+  #followLevelSites(heard: PeerId): void {
+    const { roster, models, history, earlyEnd } = this.#c
+    const isAtItsModel = ({ report, done = 0 }: Site): boolean => done < 1 || report?.isOrdered === true
+    // A site that was ordered to stop ends with the others. Taking a faster one's lead would only shrink the absences.
+    const met = earlyEnd.isOrdered ? undefined : models.get(heard)
+    history.done = Math.max(history.done, roster.front(isAtItsModel), (met?.isNear && met.version.done) || 0)
   }
 
   /** Lengthens a run of `epochs` for the sizes that the other sites have reported. */

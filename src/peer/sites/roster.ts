@@ -225,11 +225,12 @@ export class Roster {
   /**
    * Returns the share of the run that the other sites have reached. It is the lower median, so half of them cannot
    * raise it by lying.
+   * @param counts which sites count. By default, all do.
    */
-  front(): number {
+  front(counts = (_: Site): boolean => true): number {
     return lowerMedian(
       this.followed()
-        .filter(site => this.#c.isCompared?.(site.peer) !== false && !this.isApart(site))
+        .filter(site => this.#c.isCompared?.(site.peer) !== false && !this.isApart(site) && counts(site))
         .flatMap(({ report, done }) => (report?.progress ? ((report.isOrdered ? report.stoppedAt : done) ?? []) : 0)),
     )
   }
