@@ -134,4 +134,14 @@ test.serial('a site with wrong labels is told to check its own', async t => {
   const run = await trainLoops({ a: right, b: right, c: right, g: { shift: 1 } })
   t.regex(run.said('g', 'model-worse')[0]!.message, /check this site's labels/)
   t.deepEqual(run.said('a', 'model-worse'), [])
+  t.deepEqual(run.result('a').missing, [])
+})
+
+test.serial('a site that hardly averages, and loses in the final mean what it had learned, is missing', async t => {
+  const usual = { shift: 0, rate: 4 }
+  const sites = { a: usual, b: usual, c: usual, g: { shift: 1 } }
+  const run = await trainLoops(sites, { time: 20, 'averaging.algorithm': 'pairwise', 'averaging.every': 20 })
+  for (const id of 'ag') t.like(run.result(id).missing, [{ peer: 'g', reason: 'not-averaged' }])
+  t.regex(run.result('a').remedy!, /averaging\.algorithm=sparse/)
+  t.regex(run.said('g', 'model-worse')[0]!.message, /averaged too rarely/)
 })

@@ -137,7 +137,11 @@ function ownAbsence(self: string, member: SwarmMember, init: ConcludeInit): Miss
   if (reason) return [{ ...site, reason }]
   // How long a model takes to learn a site's data again depends on link and algorithm, so the outcome decides.
   const { before, after } = shareable(init.scores)
-  if (history.wasCutOff && before && after && after.loss > before.loss) return [{ ...site, reason: 'apart' }]
+  if (before && after && after.loss > before.loss) {
+    if (history.wasCutOff) return [{ ...site, reason: 'apart' }]
+    const hadLearned = (ending.lossBeforeMean ?? Infinity) < before.loss
+    if (history.hasHardlyAveraged && hadLearned) return [{ ...site, reason: 'not-averaged' }]
+  }
   return outcome.result?.missing.filter(({ peer }) => peer === self) ?? []
 }
 

@@ -3,6 +3,9 @@ import type { RunResult } from '../../core/events/telemetry.ts'
 import type { SitePlan } from '../sites/site-plan.ts'
 import type { Refusals } from './refusals.ts'
 
+/** A run with a deadline does not wait for its exchanges. */
+const SLOW_LINKS = 'use averaging.algorithm=sparse if the links are slow'
+
 interface RemedyInit {
   plan: Pick<SitePlan, 'isOwnLoop' | 'pace'>
   ending: { expectsMean: boolean }
@@ -32,7 +35,7 @@ export function remedyFor(
     apart: 'keep the sites connected',
     slow: 'give the slow site smaller batches or a faster machine',
     'stopped-early': 'let every site train to the end',
-    'not-averaged': refusals?.cure,
+    'not-averaged': refusals?.cure ?? (plan.pace.mode === 'deadline' ? SLOW_LINKS : undefined),
   }
   const lacking = shards?.find(({ hash }) => hash === null)
   if (lacking)

@@ -4,6 +4,7 @@ import { type Gap, MOST_AUTHORS, type ModelVersion, stepsOf } from '../../../cor
 import type { SumOutcome } from '../../../core/vectors/parameters.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
+import { UNCOUNTED } from '../../member/claim.ts'
 import type { Roster, Site } from '../roster.ts'
 import type { SitePlan } from '../site-plan.ts'
 
@@ -73,6 +74,8 @@ export class ModelVersionTracker {
    * Whether the site has given up unshared steps in this session, so that the others' count of its steps is too high.
    */
   isOvercounted = false
+  /** The steps of this session, and how many of them found a good part of the run `unshared`. */
+  readonly #sharing = { steps: 0, overdue: 0 }
   readonly #c: TrackerComponents
   #sites: ModelVersion['sites']
   /** See `ModelVersion.work`. */
@@ -130,6 +133,11 @@ export class ModelVersionTracker {
     return this.#isLongAbsence(this.#sites[self]?.gap) || 2 * missed.length > others.length
   }
 
+  /** Whether exchanges were so slow or rare that this site mostly trained on its own. A deadline does not wait for them. */
+  get hasHardlyAveraged(): boolean {
+    return 2 * this.#sharing.overdue > this.#sharing.steps
+  }
+
   #isLongAbsence(gap: Gap | undefined): boolean {
     const { plan } = this.#c
     const length = plan.pace.mode === 'free' ? this.#position : (plan.steps ?? 1)
@@ -154,6 +162,8 @@ export class ModelVersionTracker {
     this.newSteps += own
     if (sum) this.#noteSum(self, sum)
     if (this.unshared !== undefined) this.unshared++
+    this.#sharing.steps++
+    if ((this.unshared ?? 0) > Math.max(UNCOUNTED, MISSED.share * plan.stepsPerRun)) this.#sharing.overdue++
     const training = roster.withData.filter(site => roster.isPresent(site)).length + 1
     this.#work += training * (plan.pace.mode === 'free' ? 1 : Math.max(0, done - this.done))
     this.done = done

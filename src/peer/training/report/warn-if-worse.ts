@@ -18,11 +18,15 @@ export function warnIfWorse(
   const [first, last] = delivered ? [curve[0]?.[1], delivered.loss ?? undefined] : [before?.loss, after?.loss]
   if (delivered?.isStart || first === undefined || last === undefined || !isClearlyHigher(last, first)) return
   const improved = sites.filter(site => site.before && site.after && site.after.loss < site.before.loss)
-  const advice = history.wasCutOff
-    ? 'This site was cut off from the others, and too little of the run was left to make up for that'
-    : 2 * improved.length > 1 + roster.withData.length
-      ? "It improved at most sites, so check this site's labels and how its data is prepared"
-      : "Check the learning rate, and every site's labels, data and weight"
+  const advice = adviceFor(history, 2 * improved.length > 1 + roster.withData.length)
   const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
   warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
+}
+
+function adviceFor({ wasCutOff, hasHardlyAveraged }: RunProgress['history'], hasImprovedAtMost: boolean): string {
+  if (wasCutOff) return 'This site was cut off from the others, and too little of the run was left to make up for that'
+  if (!hasImprovedAtMost) return "Check the learning rate, and every site's labels, data and weight"
+  return hasHardlyAveraged
+    ? 'It improved at most sites, but this one averaged too rarely for them to learn its data'
+    : "It improved at most sites, so check this site's labels and how its data is prepared"
 }
