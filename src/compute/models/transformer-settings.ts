@@ -1,6 +1,8 @@
 import * as z from 'zod'
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
 
+export const MOST_LAYERS = 256
+
 /** The sizes of one block of a transformer. */
 export interface BlockSizes {
   heads: number
@@ -77,8 +79,6 @@ export function rejectPruned(model: PrunedModel & { experts?: number | undefined
 
 /** The longest context, in tokens. Models that were made for longer sequences are opened with this one. */
 export const LONGEST_CONTEXT = 65_536
-
-export const MOST_LAYERS = 256
 
 /** Settings that all transformers over text have. */
 export const transformerSettings = {

@@ -109,7 +109,7 @@ test('the last sample follows the last averaging round, and has the losses of th
   const { records, read } = await runSmall({
     ...digits,
     measure: 'training loss',
-    arms: [{ name: 'a', run: { averaging: { algorithm: 'local-sgd', every: 5 } } }],
+    arms: [{ name: 'a', run: { averaging: { algorithm: 'local-sgd', every: 4 } } }],
   })
   const [first, middle, last] = records[0]!.samples
   t.true(middle!.relativeConsensusDistance > 1e-6 && last!.relativeConsensusDistance < 1e-12)
