@@ -139,7 +139,7 @@ test.serial('a site with wrong labels is told to check its own', async t => {
 
 test.serial('a site that hardly averages, and loses in the final mean what it had learned, is missing', async t => {
   const usual = { shift: 0, rate: 4 }
-  const sites = { a: usual, b: usual, c: usual, g: { shift: 1 } }
+  const sites = { a: usual, b: usual, c: usual, g: { shift: 1, rate: 4 } }
   const run = await trainLoops(sites, { time: 20, 'averaging.algorithm': 'pairwise', 'averaging.every': 20 })
   for (const id of 'ag') t.like(run.result(id).missing, [{ peer: 'g', reason: 'not-averaged' }])
   t.regex(run.result('a').remedy!, /averaging\.algorithm=sparse/)
