@@ -4,6 +4,7 @@ import { discard } from '../../core/debug-log.ts'
 import { type LogCounts, logCounts } from '../../core/events/log-counts.ts'
 import { type LongVector, readRange, release, writeRange } from '../../core/vectors/long-vector.ts'
 import { scratchOf } from '../../core/vectors/parameters.ts'
+import { sumOfSquares } from '../../core/vectors/vector.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { type Channel, type PeerId, receiveBytes } from '../../network/transport.ts'
 import { int8 } from '../compression/int8.ts'
@@ -12,6 +13,12 @@ import { ExchangeRefused } from '../failure.ts'
 import { ask, SPARSE_PROTOCOL, sendBytes, TAKEN, whileMoving } from './protocol.ts'
 import type { Range } from './ranges.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
+
+/**
+ * A rounded model may have this many times the norm of the site's own. No witness checks it, and huge values would end
+ * the site's training with NaN. A site that refuses it fetches the exact model.
+ */
+const LARGEST = 10
 
 const bufferFor = (ranges: readonly Range[]): Float32Array =>
   new Float32Array(Math.max(...ranges.map(({ length }) => length)))
@@ -71,11 +78,17 @@ export class RoundedModel {
 
   async #receive(channel: Channel, into: LongVector, signal: AbortSignal): Promise<LogCounts> {
     const version = await receiveMessage(channel, logCounts, signal)
-    const buffer = bufferFor(this.#c.ranges)
-    for (const { offset, length } of this.#c.ranges) {
-      await receiveValues(channel, int8, buffer.subarray(0, length), signal)
-      await writeRange(into, offset, buffer.subarray(0, length))
+    const { sum, ranges } = this.#c
+    const buffer = bufferFor(ranges)
+    const squares = { own: 0, theirs: 0 }
+    for (const range of ranges) {
+      const values = buffer.subarray(0, range.length)
+      await receiveValues(channel, int8, values, signal)
+      squares.own += sumOfSquares(sum.of(range))
+      squares.theirs += sumOfSquares(values)
+      await writeRange(into, range.offset, values)
     }
+    if (squares.theirs > LARGEST ** 2 * Math.max(1, squares.own)) throw new ExchangeRefused('too-far')
     await sendBytes(channel, Uint8Array.of(TAKEN), signal)
     return version
   }
