@@ -7,6 +7,7 @@ import { type Decoder, decoders } from './decoders.ts'
 import { runEnrolled } from './enrolled-run.ts'
 import { Mutator } from './mutator.ts'
 import { scenes } from './scenes.ts'
+import { runSlowLink } from './slow-link-run.ts'
 import { type RunInit, runSwarm } from './swarm-run.ts'
 
 export interface FuzzInit {
@@ -62,6 +63,7 @@ interface Swarm {
 const swarmsIn = (folder: string): Swarm[] => [
   ...scenes(folder).map(scene => ({ name: scene.name, run: (init: RunInit) => runSwarm(scene, init) })),
   { name: 'enrolled', run: init => runEnrolled(folder, init) },
+  ...(['merged', 'rounded'] as const).map(name => ({ name, run: (init: RunInit) => runSlowLink(name, init) })),
 ]
 
 /** Counts, and names what happens. */

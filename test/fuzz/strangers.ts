@@ -133,33 +133,38 @@ async function send(channel: Channel, { kind, bytes }: Piece): Promise<void> {
   else await channel.sendBulk([bytes], FOREVER)
 }
 
-/** The transport of a real peer that means what it says, except for one piece in a few. */
-export function lying(
-  transport: Transport,
-  { mutator, random, onChanged }: Pick<StrangerComponents, 'mutator' | 'random' | 'onChanged'>,
-): Transport {
-  const LIES = 0.2
-  const change = (bytes: Uint8Array, alter: (bytes: Uint8Array) => Uint8Array): Uint8Array => {
-    if (random.next() >= LIES) return bytes
-    onChanged()
-    return alter(bytes)
-  }
-  const message = (bytes: Uint8Array) => change(bytes, original => mutator.message(original))
-  const channelOf = (channel: Channel): Channel =>
-    deriveChannel(channel, {
-      send: (bytes, signal) => channel.send(message(bytes), signal),
-      sendBulk: async (source, signal) => {
-        const chunks: Uint8Array[] = []
-        for await (const chunk of source) chunks.push(chunk)
-        await channel.sendBulk([change(Buffer.concat(chunks), original => mutator.bulk(original))], signal)
-      },
-    })
-  return {
-    ...deriveTransport(transport, {
-      handle: (protocol, handler) =>
-        transport.handle(protocol, (channel, signal) => handler(channelOf(channel), signal)),
-    }),
-    open: async (...request) => channelOf(await transport.open(...request)),
-    publish: (topic, data) => transport.publish(topic, message(data)),
-  }
+export type Liar = Pick<StrangerComponents, 'mutator' | 'random' | 'onChanged'>
+
+/** Chance that a liar changes a piece. */
+const LIAR_LIES = 0.2
+
+function lie({ mutator, random, onChanged }: Liar, kind: Piece['kind'], bytes: Uint8Array): Uint8Array {
+  if (random.next() >= LIAR_LIES) return bytes
+  onChanged()
+  return mutator[kind](bytes)
 }
+
+/** The stream of a real peer that means what it says, except for one piece in a few. */
+export const lyingChannel = (channel: Channel, liar: Liar): Channel =>
+  deriveChannel(channel, {
+    send: (bytes, signal) => channel.send(lie(liar, 'message', bytes), signal),
+    sendBulk: async (source, signal) => {
+      const chunks: Uint8Array[] = []
+      for await (const chunk of source) chunks.push(chunk)
+      await channel.sendBulk([lie(liar, 'bulk', Buffer.concat(chunks))], signal)
+    },
+  })
+
+/** The same transport, with each stream wrapped, whichever side has opened it. */
+export const withChannels = (transport: Transport, wrap: (channel: Channel) => Channel): Transport => ({
+  ...deriveTransport(transport, {
+    handle: (protocol, handler) => transport.handle(protocol, (channel, signal) => handler(wrap(channel), signal)),
+  }),
+  open: async (...request) => wrap(await transport.open(...request)),
+})
+
+/** The transport of a peer that lies on all streams and topics. */
+export const lying = (transport: Transport, liar: Liar): Transport => ({
+  ...withChannels(transport, channel => lyingChannel(channel, liar)),
+  publish: (topic, data) => transport.publish(topic, lie(liar, 'message', data)),
+})
