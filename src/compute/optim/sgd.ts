@@ -18,9 +18,11 @@ const options = settings(
     }),
     nesterov: z.boolean().optional().register(keyDocumentation, {
       description: "Nesterov's momentum, in PyTorch's form.",
+      default: false,
     }),
     weightDecay: z.number().min(0).max(10).optional().register(keyDocumentation, {
       description: 'L2 penalty on matrices, added to the clipped gradient.',
+      default: 0,
     }),
   },
 )

@@ -12,7 +12,7 @@ export interface KeyDocumentation {
    * The condition, as in YAML, for a key that exists only beside a certain value of another. The schema must check it.
    */
   only?: string
-  /** The default of a key with `only`, which the schema cannot always fill in. */
+  /** The default of an optional key, or of one with `only`, which the schema does not fill in. */
   default?: unknown
 }
 

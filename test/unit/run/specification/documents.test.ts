@@ -40,6 +40,8 @@ test('uncommented, another variant is valid', t => {
     kind: 'sgd',
     learningRate: 0.1,
     momentum: 0.9,
+    nesterov: false,
+    weightDecay: 0,
   })
 })
 
