@@ -4,18 +4,19 @@ import { join } from 'node:path'
 /** These train or compute for five seconds of processor time or more, so `npm run test:slow` runs them. */
 const LONG = [
   'test/compliance/{backend,models,page-transport}',
-  'test/unit/cli/{bench/benchmark-parts,hub-data,quantize/quantize-model,retrain-model,shrink/make-family}',
+  'test/unit/{cli/hub-data,tasks/shrink/{quantize-model,retrain-model,make-family}}',
   'test/unit/compute/{blockwise/blockwise-graph,models/causal-attention,pipeline/staged-training}',
   'test/unit/compute/{decoder/large-memory,grammar/constrained-decoding,replica/example-graph}',
-  'test/unit/cli/{bench/benchmark-exchange,doctor/backends}',
-  'test/unit/compute/{data/personal/personal-data,data/token-set,engine/fusion/fused-session,pytorch/backend-choice}',
+  'test/unit/tasks/{bench/benchmark-{exchange,parts},doctor/backends}',
+  'test/unit/compute/{data/personal/personal-data,data/tokenizers/token-set,engine/fusion/fused-session,pytorch/backend-choice}',
   'test/unit/compute/{slices/sliced-training,trainer/{distillation,site-expert}}',
   'test/unit/exchange/{rounds/mean-of-changes,sparse/{fine-tuning,shares}}',
   'test/unit/experiment/{plan/simulate-pipeline,run-experiment,simulation/{mixture,parts,simulate}}',
   'test/unit/peer/{algorithms,experts,site-experts,training/limits/pauses,stages}',
   'test/unit/network/libp2p/bootstrap-main',
-  'test/unit/peer/{hosts,own-averager,rounds/inherit-local-state,shards/copies/{expert-copies,feedback,mixture-hosting}}',
+  'test/unit/peer/{hosts,own-averager,shards/copies/{expert-copies,feedback,mixture-hosting}}',
   'test/unit/pretrained/converted-weights',
+  'test/unit/run/checkpoint/inherit-local-state',
   'test/unit/serve/{applications,generate}',
 ]
 
