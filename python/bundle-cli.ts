@@ -10,7 +10,7 @@ import { build, type Plugin } from 'esbuild'
 /** Modules that are started by path, in a thread or process, and what a user's averaging rule imports. */
 const ENTRIES = [
   'src/cli/main.ts',
-  'src/cli/bench/{exchange-peer,memory-reader}.ts',
+  'src/tasks/bench/{exchange-peer,memory-reader}.ts',
   'src/!(web)/**/worker.ts',
   'src/index.ts',
 ]
