@@ -1,5 +1,6 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { discard } from '../../../core/debug-log.ts'
+import { workIn } from '../../../core/model/model-version.ts'
 import { abortable } from '../../../core/time/deadline.ts'
 import { hashLong, release } from '../../../core/vectors/long-vector.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
@@ -49,7 +50,9 @@ export class StartingModel {
   }
 
   get #isUntrained(): boolean {
-    const { member, plan, trainer, firstStep } = this.#c
+    const { member, plan, trainer, history, firstStep } = this.#c
+    // Under a deadline, a late joiner counts its own steps from 0, although the model that it took is trained.
+    if (workIn(history.version) > 0) return false
     return member.progress.step === firstStep && plan.done < 1 && trainer.paged?.stepsUnasked !== 'already'
   }
 
