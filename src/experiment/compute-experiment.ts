@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { MurmurError } from '../core/errors.ts'
+import { MurmurError, usage } from '../core/errors.ts'
 import { tryLock } from '../core/files/file-lock.ts'
 import { makeDirectory, storageError } from '../core/files/storage.ts'
 import type { CellRecord, Tuning } from './cell-record.ts'
@@ -46,9 +46,7 @@ export async function computeExperiment(
     await makeDirectory(folder).catch(error => fail(folder, error))
   }
   const lock = await tryLock(join(init.directory, 'lock'))
-  if (!lock) {
-    throw new MurmurError({ code: 'USAGE', message: `Another process is running an experiment in ${init.directory}` })
-  }
+  if (!lock) throw usage(`Another process is running an experiment in ${init.directory}`)
   const run = new ExperimentRun(experiment, init)
   try {
     return await run.run()
@@ -162,8 +160,7 @@ class ExperimentRun {
     if (record.status === 'failed' || [...known, TRAINING_LOSS.name].includes(name)) return record
     const stale = `, or if an earlier script wrote its record, delete ${recordsFolder(this.#init.directory)}`
     const advice = `Correct \`measure\`${this.#experiment.command === undefined ? '' : stale}`
-    const message = `The measure needs "${name}", but ${record.arm} reported only ${known.join(', ')}. ${advice}`
-    throw new MurmurError({ code: 'USAGE', message })
+    throw usage(`The measure needs "${name}", but ${record.arm} reported only ${known.join(', ')}. ${advice}`)
   }
 
   async #report(cells: readonly FinishedCell[]): Promise<string> {

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { MurmurError } from '../core/errors.ts'
+import { usage } from '../core/errors.ts'
 import type { ExperimentOptions, ExperimentResult } from './experiment-options.ts'
 import type { ExperimentFile } from './specification/experiment-schema.ts'
 
@@ -17,8 +17,7 @@ export async function runExperiment(
   options: ExperimentOptions = {},
 ): Promise<ExperimentResult> {
   const key = counts.safeParse(options).error?.issues[0]?.path[0] as 'parallel' | 'seeds' | undefined
-  if (key)
-    throw new MurmurError({ code: 'USAGE', message: `Expected \`${key}\` to be an integer >= 1, got ${options[key]}` })
+  if (key) throw usage(`Expected \`${key}\` to be an integer >= 1, got ${options[key]}`)
   const { set = {}, signal = new AbortController().signal, onProgress = () => {} } = options
   const { onWarning = (message: string) => process.emitWarning(message) } = options
   const overrides = Object.entries(set)

@@ -1,4 +1,4 @@
-import { MurmurError } from '../core/errors.ts'
+import { usage } from '../core/errors.ts'
 import { isGguf } from './gguf/is-gguf.ts'
 import { describeGguf } from './gguf/open-gguf.ts'
 import { describeModelFolder, modelFolderOf } from './huggingface/model-folder.ts'
@@ -21,10 +21,8 @@ export async function openForeignModel(path: string): Promise<(LanguageModel & {
 export async function describeForeignModel(path: string): Promise<DescribedModel | undefined> {
   if (await isGguf(path)) return await describeGguf(path)
   const family = await familyFolder(path)
-  if (family !== undefined) {
-    const message = `This folder holds several variants of a model: name one of the .gguf files in ${family}`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (family !== undefined)
+    throw usage(`This folder holds several variants of a model: name one of the .gguf files in ${family}`)
   const folder = await modelFolderOf(path)
   return folder === undefined ? undefined : await describeModelFolder(folder)
 }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
-import { MurmurError } from '../core/errors.ts'
+import { usage } from '../core/errors.ts'
 import { expandHome } from '../core/files/home-directory.ts'
 import { formatHubName, type HubName, hasHubPrefix, parseHubName } from './hub/hub-name.ts'
 import type { FetchInit } from './model-progress.ts'
@@ -30,8 +30,7 @@ export function hubNameOf(model: string, directory = '.'): HubName | undefined {
       : undefined
   }
   if (name) return name
-  const message = `Expected a Hub model as owner/name[@revision][:file.gguf], got ${JSON.stringify(model)}`
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage(`Expected a Hub model as owner/name[@revision][:file.gguf], got ${JSON.stringify(model)}`)
 }
 
 /** Returns what to call a model in a command for another machine. */

@@ -1,5 +1,5 @@
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
-import { MurmurError } from '../core/errors.ts'
+import { usage } from '../core/errors.ts'
 import type { FetchInit } from '../pretrained/model-progress.ts'
 import type { CheckpointPlaces } from '../run/model/checkpoint-language-model.ts'
 import { openGeneratingModel } from '../run/model/open-generating-model.ts'
@@ -50,6 +50,5 @@ export async function openModel(name: string, init: OpenModelInit = {}): Promise
 }
 
 async function fetchShards(): Promise<never> {
-  const message = 'Expected run directories in `from`, got an invitation: `murmur snapshot` copies the model of a swarm'
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage('Expected run directories in `from`, got an invitation: `murmur snapshot` copies the model of a swarm')
 }

@@ -100,7 +100,7 @@ async function serve(t: ExecutionContext, folder: string, now: Scene['now']): Pr
   const [stopping, served] = [new AbortController(), Promise.withResolvers<string>()]
   const output = { result: ({ url }: { url: string }) => served.resolve(url), line() {} }
   const context = { clock, output, signal: stopping.signal, interrupt: { describeStop() {} } }
-  const serving = showDashboard(context as unknown as CommandContext, folder, { port: 0, host: '127.0.0.1' })
+  const serving = showDashboard(context as unknown as CommandContext, { port: 0, host: '127.0.0.1' }, folder)
   t.teardown(async () => {
     stopping.abort()
     await serving

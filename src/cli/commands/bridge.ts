@@ -1,10 +1,9 @@
 import type { Command } from 'commander'
-import { addPlaceOptions, addSwarmOptions, type PeerOptions } from '../options/peer-options.ts'
+import { addPlaceOptions, addSwarmOptions } from '../options/peer-options.ts'
 import { acceptExposureOption } from '../options/privacy-options.ts'
 import { addLeadOptions } from '../options/round-options.ts'
-import { addDashboardOption, type DashboardOption } from '../options/server-options.ts'
-import type { CommandContext } from '../terminal/context.ts'
-import { addCommand, type Runner } from './command.ts'
+import { addDashboardOption } from '../options/server-options.ts'
+import { addCommand, lazily, type Runner } from './command.ts'
 
 export function addBridge(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -16,10 +15,7 @@ export function addBridge(program: Command, run: Runner): void {
   })
   command.option('--secure', 'Start the run with secure aggregation, or refuse to join one without it')
   command.addOption(acceptExposureOption())
-  addDashboardOption(addSwarmOptions(addPlaceOptions(addLeadOptions(command)))).action(run(bridge))
-}
-
-async function bridge(context: CommandContext, options: PeerOptions & DashboardOption): Promise<void> {
-  const { runBridge } = await import('../sessions/run-bridge.ts')
-  await runBridge(context, options)
+  addDashboardOption(addSwarmOptions(addPlaceOptions(addLeadOptions(command)))).action(
+    run(lazily(async () => (await import('../sessions/run-bridge.ts')).runBridge)),
+  )
 }

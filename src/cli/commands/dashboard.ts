@@ -1,14 +1,7 @@
 import type { Command } from 'commander'
 import { integer } from '../options/arguments.ts'
 import { healthOption, waitTimeoutOption } from '../options/cluster-options.ts'
-import type { CommandContext } from '../terminal/context.ts'
-import { addCommand, type Runner } from './command.ts'
-
-interface DashboardOptions {
-  port?: number
-  host: string
-  waitTimeout?: number
-}
+import { addCommand, lazily, type Runner } from './command.ts'
 
 export function addDashboard(program: Command, run: Runner): void {
   addCommand(program, {
@@ -32,10 +25,5 @@ export function addDashboard(program: Command, run: Runner): void {
     .option('--host <address>', 'Network address to listen on; 0.0.0.0 lets other machines connect', '127.0.0.1')
     .addOption(waitTimeoutOption("How long to look for the invitation's run (default: 20s)"))
     .addOption(healthOption())
-    .action(run(dashboard))
-}
-
-async function dashboard(context: CommandContext, options: DashboardOptions, where: string | undefined): Promise<void> {
-  const { showDashboard } = await import('../sessions/show-dashboard.ts')
-  await showDashboard(context, where, options)
+    .action(run(lazily(async () => (await import('../sessions/show-dashboard.ts')).showDashboard)))
 }

@@ -2,9 +2,7 @@ import type { Command } from 'commander'
 import { integer, number } from '../options/arguments.ts'
 import { writingModelArgument } from '../options/path-options.ts'
 import { addWriterOptions } from '../options/writer-options.ts'
-import type { GenerateOptions } from '../sessions/write-text.ts'
-import type { CommandContext } from '../terminal/context.ts'
-import { addCommand, type Runner } from './command.ts'
+import { addCommand, lazily, type Runner } from './command.ts'
 
 export function addGenerate(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -35,10 +33,5 @@ export function addGenerate(program: Command, run: Runner): void {
       1,
     )
     .option('--seed <n>', 'Random seed', integer(0), 0)
-  addWriterOptions(command).action(run(generate))
-}
-
-async function generate(context: CommandContext, options: GenerateOptions, path: string): Promise<void> {
-  const { writeText } = await import('../sessions/write-text.ts')
-  await writeText(context, path, options)
+  addWriterOptions(command).action(run(lazily(async () => (await import('../sessions/write-text.ts')).writeText)))
 }

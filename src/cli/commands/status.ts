@@ -1,12 +1,6 @@
 import type { Command } from 'commander'
 import { number } from '../options/arguments.ts'
-import type { CommandContext } from '../terminal/context.ts'
-import { addCommand, type Runner } from './command.ts'
-
-interface StatusOptions {
-  watch?: boolean
-  listen: number
-}
+import { addCommand, lazily, type Runner } from './command.ts'
 
 export function addStatus(program: Command, run: Runner): void {
   addCommand(program, {
@@ -30,10 +24,5 @@ export function addStatus(program: Command, run: Runner): void {
       number(0, 3600),
       5,
     )
-    .action(run(status))
-}
-
-async function status(context: CommandContext, options: StatusOptions, where: string | undefined): Promise<void> {
-  const { showStatus } = await import('../sessions/show-status.ts')
-  await showStatus(context, where, { watch: options.watch ?? false, listenMs: options.listen * 1000 })
+    .action(run(lazily(async () => (await import('../sessions/show-status.ts')).showStatus)))
 }

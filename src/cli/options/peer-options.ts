@@ -1,7 +1,6 @@
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { requireApart } from '../../compute/data/paths/find-documents.ts'
-import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import type { NetworkInit } from '../../peer/connection/open-transport.ts'
 import type { JoinInit, LaunchInit, StartInit } from '../../peer/launch.ts'
 import { type ComputeOptions, computeInit, type RedactionOptions } from '../../tasks/options.ts'
@@ -15,34 +14,37 @@ import { dataOption, modelOption, validationOption } from './path-options.ts'
 import { addRedactionOptions, shareModelOption } from './privacy-options.ts'
 
 /** Options of every command that trains. */
-export interface TrainingOptions extends ComputeOptions, EnergyOptions, RedactionOptions {
+export interface TrainingOptions
+  extends ComputeOptions,
+    EnergyOptions,
+    RedactionOptions,
+    Pick<
+      LaunchInit,
+      | 'name'
+      | 'partition'
+      | 'data'
+      | 'validation'
+      | 'model'
+      | 'rule'
+      | 'privacy'
+      | 'shareMetrics'
+      | 'tensorboard'
+      | 'migrate'
+    > {
   directory?: string
-  name?: string
-  partition?: number
-  data?: readonly string[]
-  validation?: readonly string[]
-  model?: string
-  rule?: string
   weights?: string
-  privacy?: PrivacyOptions
-  shareMetrics?: boolean
-  tensorboard?: string
-  migrate?: boolean
 }
 
 /** Further options of commands whose peer joins a swarm. */
-export interface PeerOptions extends TrainingOptions, NetworkOptions {
-  /** Whether the peer trains; false with `join --no-train`. */
-  train?: boolean
-  linger?: number
-  moments?: StartInit['moments']
-  finalMean: boolean
-  collect?: boolean
+export interface PeerOptions
+  extends TrainingOptions,
+    NetworkOptions,
+    Pick<
+      JoinInit,
+      'train' | 'linger' | 'moments' | 'finalMean' | 'collect' | 'allowMissing' | 'waitTimeout' | 'region'
+    > {
   waitFor?: number
-  allowMissing?: boolean
-  waitTimeout?: number
   failOnInterrupt?: boolean
-  region?: string
   host?: string[]
   ownText?: boolean
 }

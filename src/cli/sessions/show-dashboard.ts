@@ -7,7 +7,7 @@ import type { CommandContext } from '../terminal/context.ts'
 import { openSource, placeToShow, readRounds, severalRuns } from './open-source.ts'
 import { serveDashboard } from './serve-dashboard.ts'
 
-export interface ShowDashboardInit {
+interface ShowDashboardInit {
   /** The port to listen on. Undefined means the default port, or any free one if that is taken. */
   port?: number
   host: string
@@ -20,8 +20,8 @@ const ROUNDS_MS = 3000
 /** Serves what a run directory or an invitation leads to until the signal fires. */
 export async function showDashboard(
   context: CommandContext,
-  given: string | undefined,
   { port: asked, host, waitTimeout }: ShowDashboardInit,
+  given: string | undefined,
 ): Promise<void> {
   const { output, interrupt, signal } = context
   interrupt.describeStop('closing connections')

@@ -11,10 +11,10 @@ import type { CommandContext } from '../terminal/context.ts'
 import { tableWithin } from '../terminal/table.ts'
 import { openSource, placeToShow, readDeparture, readRounds, severalRuns } from './open-source.ts'
 
-export interface ShowStatusInit {
-  watch: boolean
-  /** Milliseconds to observe a swarm before the first output. */
-  listenMs: number
+interface ShowStatusInit {
+  watch?: boolean
+  /** Seconds to observe a swarm before the first output. */
+  listen: number
 }
 
 const LOOK_MS = 50
@@ -27,9 +27,10 @@ const PLAIN_COLUMNS = 160
 /** Shows what a run directory or an invitation leads to, once or until the signal fires. */
 export async function showStatus(
   context: CommandContext,
+  { watch = false, listen }: ShowStatusInit,
   given: string | undefined,
-  { watch, listenMs }: ShowStatusInit,
 ): Promise<void> {
+  const listenMs = 1000 * listen
   const where = await placeToShow(context, given)
   const several = await severalRuns(context, where)
   if (several) return await showRuns(several, watch, context)

@@ -5,7 +5,7 @@ import { openWriter } from '../../tasks/models/open-writer.ts'
 import type { WriterOptions } from '../../tasks/options.ts'
 import type { CommandContext } from '../terminal/context.ts'
 
-export interface GenerateOptions extends WriterOptions {
+interface GenerateOptions extends WriterOptions {
   prompt: string
   chat?: boolean
   tokens: number
@@ -19,7 +19,7 @@ export interface GenerateOptions extends WriterOptions {
  * Runs `murmur generate`: prints a model's continuation of the prompt while it is generated.
  * @throws MurmurError see `openWriter`
  */
-export async function writeText(context: CommandContext, path: string, options: GenerateOptions): Promise<void> {
+export async function writeText(context: CommandContext, options: GenerateOptions, path: string): Promise<void> {
   const { output, signal } = context
   const { prompt, chat, tokens: count, temperature, topK, topP, seed } = options
   if ((chat ? prompt.trim() : prompt) === '') throw usage('Expected some text after --prompt, got none')

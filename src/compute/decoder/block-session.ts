@@ -1,8 +1,9 @@
 import type { BlockStep, LentBlocks, SharedPrefix } from '../../core/model/lent-blocks.ts'
 import { ModelSession, type Placed } from '../engine/model-session.ts'
+import type { ModelWriter } from '../engine/onnx/model-writer.ts'
 import type { AdapterChanges } from '../models/adapter-changes.ts'
+import type { Matrix } from '../models/description.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
-import { AdaptedWeights } from './adapted-weights.ts'
 import { AdapterMemory } from './adapter-memory.ts'
 import { decoderGraph, type GraphResult, names } from './decoder-graph.ts'
 import { FileWeights, type WeightsFile } from './file-weights.ts'
@@ -12,6 +13,43 @@ import type { Network } from './network.ts'
 import { QuantizedWeights } from './quantized-weights.ts'
 import { rotaryInputs } from './rotary-inputs.ts'
 import type { WeightFormat } from './weight-format.ts'
+
+/**
+ * The attributes of a product that is halved. ONNX Runtime rounds a single row differently from several, except in
+ * products with a factor. `AdapterMemory` scales its matrices to make up for the factor.
+ */
+const HALF = { alpha: { float: 0.5 }, transB: 1 }
+
+/**
+ * Adds each sequence's own LoRA adapter to a model's weights, so that sequences with different adapters can be computed
+ * in one batch.
+ */
+export class AdaptedWeights implements GraphWeights {
+  readonly roundsAlike: boolean
+  readonly #weights: GraphWeights
+  readonly #adapters: AdapterMemory
+
+  constructor(weights: GraphWeights, adapters: AdapterMemory) {
+    this.roundsAlike = weights.roundsAlike
+    this.#weights = weights
+    this.#adapters = adapters
+  }
+
+  vector(writer: ModelWriter, tensor: string): string {
+    return this.#weights.vector(writer, tensor)
+  }
+
+  multiply(writer: ModelWriter, x: string, matrix: Matrix): string {
+    const product = this.#weights.multiply(writer, x, matrix)
+    const factors = this.#adapters.factors(matrix)
+    if (!factors) return product
+    const { names, rank } = factors
+    const a = writer.input(names.a, 'float32', ['sequences', rank, matrix.inputs])
+    const b = writer.input(names.b, 'float32', ['sequences', matrix.outputs, rank])
+    const added = writer.add('FusedMatMul', [writer.add('FusedMatMul', [x, a], HALF), b], HALF)
+    return writer.add('Add', [product, added])
+  }
+}
 
 export interface BlockSessionInit {
   /** The network, with only the blocks that this session computes. */

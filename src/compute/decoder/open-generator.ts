@@ -61,9 +61,8 @@ export async function openGenerator(writing: WritingModel, init: OpenGeneratorIn
     }
     return await WorkerGenerator.open({ decoder, symbols }, signal)
   }
-  if (weights !== undefined && weights !== 'float32') {
+  if (weights !== undefined && weights !== 'float32')
     throw usage(`This model needs --weights float32 on the backend ${backend}, got ${weights}`)
-  }
   if (adapters && adapters.size > 0) throw usage(`--adapter is not supported for this model on the backend ${backend}`)
   const { createEngine } = await import('../engine/create-engine.ts')
   return new WindowGenerator(await windowGraph(await createEngine(init), writing, context), { context, symbols })
@@ -96,7 +95,5 @@ async function windowGraph(
 
 /** @throws MurmurError `USAGE` for a longer context than the model's */
 export function requireContext(context: number, longest: number): void {
-  if (context > longest) {
-    throw usage(`Expected a context of at most ${longest} tokens, the model's own, got ${context}`)
-  }
+  if (context > longest) throw usage(`Expected a context of at most ${longest} tokens, the model's own, got ${context}`)
 }

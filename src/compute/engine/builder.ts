@@ -1,5 +1,12 @@
-import type { Attributes, ConstantData, Graph, Node, TensorType, Value } from './graph.ts'
-import { sameShape } from './graph.ts'
+import {
+  type Attributes,
+  type ConstantData,
+  type Graph,
+  type Node,
+  sameShape,
+  type TensorType,
+  type Value,
+} from './graph.ts'
 import { inferTypes } from './shapes.ts'
 import { typedArray } from './typed-array.ts'
 

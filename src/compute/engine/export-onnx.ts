@@ -1,5 +1,5 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { InputSpec, NamedTensors } from '../models/model.ts'
 import type { Graph } from './graph.ts'
@@ -63,10 +63,7 @@ async function anyBatch(model: OnnxExport): Promise<SymbolicGraph> {
   const [one, other] = TRACED_BATCHES
   const symbolic = symbolicBatch(await traceForward(model, one), await traceForward(model, other))
   if (symbolic) return symbolic
-  throw new MurmurError({
-    code: 'USAGE',
-    message: 'The graph of this model depends on the batch size: set one with --batch',
-  })
+  throw usage('The graph of this model depends on the batch size: set one with --batch')
 }
 
 async function traceForward({ forward, input, memory }: OnnxExport, batch: number): Promise<Graph> {

@@ -1,7 +1,14 @@
 import type { Scalar, Tensor } from '@tensorflow/tfjs-core'
 import type { Model } from '../models/model.ts'
-import type { Engine, Precision, ReadMemory, TracedBackend, TrainingGraph, TrainingMemory } from './engine.ts'
-import { gradientTensors } from './engine.ts'
+import {
+  type Engine,
+  gradientTensors,
+  type Precision,
+  type ReadMemory,
+  type TracedBackend,
+  type TrainingGraph,
+  type TrainingMemory,
+} from './engine.ts'
 import { measurementOf } from './evaluation-graph.ts'
 import { lossAndGradients, lossScaleName } from './gradients.ts'
 import type { Graph } from './graph.ts'

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import type { Random } from '../../core/math/random.ts'
 import { topK as largest } from '../../core/vectors/top-k.ts'
 
@@ -130,5 +130,5 @@ export function sum(values: Float32Array): number {
 
 function expect(name: string, value: number, holds: boolean, expected: string): void {
   if (holds) return
-  throw new MurmurError({ code: 'USAGE', message: `Expected \`${name}\` to be ${expected}, got ${value}` })
+  throw usage(`Expected \`${name}\` to be ${expected}, got ${value}`)
 }

@@ -1,7 +1,6 @@
 import * as z from 'zod'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
-import { classifier } from './classifier.ts'
-import { denseLayers } from './dense-layers.ts'
+import { classifier, denseLayers } from './classifier.ts'
 import type { Model } from './model.ts'
 import { modelFor } from './model-kind.ts'
 

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { MurmurError } from '../../core/errors.ts'
+import { type MurmurError, usage } from '../../core/errors.ts'
 import type { ModelPart, SequenceModel } from './model.ts'
 import { type ModelFiles, storedBlocks, streamWidth } from './stored-blocks.ts'
 
@@ -32,11 +32,9 @@ export const outlineSchema = z.object({
 export type ModelOutline = z.output<typeof outlineSchema>
 
 export const needsPytorch = (): MurmurError =>
-  new MurmurError({
-    code: 'USAGE',
-    message:
-      "The built-in engine lacks this model's architecture. With --backend pytorch it can be fine-tuned with LoRA, evaluated and served, and the run exported with --huggingface or --peft",
-  })
+  usage(
+    "The built-in engine lacks this model's architecture. With --backend pytorch it can be fine-tuned with LoRA, evaluated and served, and the run exported with --huggingface or --peft",
+  )
 
 const refuse = (): never => {
   throw needsPytorch()

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { MurmurError } from '../../core/errors.ts'
+import { type MurmurError, usage } from '../../core/errors.ts'
 import { problemsIn } from '../../core/settings/problems.ts'
 
 /**
@@ -35,10 +35,10 @@ export function checkPrivacy(options: PrivacyOptions): PrivacySettings {
   const parsed = privacySettings.safeParse(options)
   if (parsed.success) return parsed.data
   const { message } = problemsIn(privacySettings, options, parsed.error)[0]!
-  throw new MurmurError({ code: 'USAGE', message: `--privacy: ${message}` })
+  throw usage(`--privacy: ${message}`)
 }
 
 /** Returns the error for data, models and runs that the settings cannot protect. */
 export function unsuited(expected: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message: `--privacy: expected ${expected}` })
+  return usage(`--privacy: expected ${expected}`)
 }

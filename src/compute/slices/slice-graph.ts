@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import type { SliceCall, SliceHost } from '../../core/model/shard-host.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
 import type { Arena } from '../../core/vectors/arena.ts'
@@ -97,7 +97,7 @@ export class SliceGraph extends ShardGraph implements TrainingGraph, SliceHost {
   }
 
   async evaluate(): Promise<Measurement> {
-    throw new MurmurError({ code: 'USAGE', message: 'Expected a peer with text to evaluate the model' })
+    throw usage('Expected a peer with text to evaluate the model')
   }
 
   async release(): Promise<void> {

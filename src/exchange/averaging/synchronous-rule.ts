@@ -4,8 +4,7 @@ import type { Averager, AveragerComponents, LastStep, SavedOuterState } from '..
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import { agreeOnSum } from '../rounds/sum-names.ts'
 import { type NeighbourCalls, RuleNeighbours } from './rule-neighbours.ts'
-import { RuleState } from './rule-state.ts'
-import { SiteState } from './site-state.ts'
+import { RuleState, SiteState } from './rule-state.ts'
 import { type Allocate, synchronousAverager as averagerOf, type Mixing } from './synchronous.ts'
 
 /** A user's synchronous algorithm: see docs/reference/own-rule.md. */

@@ -1,11 +1,65 @@
 import type { ExchangeFailure } from '../../core/events/telemetry.ts'
 import { remember } from '../../core/math/remember.ts'
 import type { TopicValidator } from '../../network/transport.ts'
-import { Assembly } from './assembly.ts'
 import type { Link } from './link.ts'
-import { decodeFragment, type PublicationHeader, publicationBytes } from './message.ts'
+import {
+  cutOf,
+  decodeFragment,
+  type Fragment,
+  type Publication,
+  type PublicationHeader,
+  publicationBytes,
+} from './message.ts'
 import type { Received } from './mixer.ts'
 import type { Range } from './range.ts'
+
+/**
+ * The most publications of a neighbour that are assembled at once. The end of one may be overtaken by the next one, but
+ * not by two.
+ */
+const MOST_INCOMPLETE = 2
+
+interface Incomplete {
+  header?: PublicationHeader | undefined
+  content: Uint8Array
+  arrived: Set<number>
+}
+
+/** Puts one neighbour's publications together. Gossipsub may deliver their fragments in any order, or lose some. */
+export class Assembly {
+  readonly #fragmentBytes: number
+  readonly #onLost: (id: number, header: PublicationHeader | undefined) => void
+  readonly #incomplete = new Map<number, Incomplete>()
+
+  /** @param onLost is told of each publication that is given up */
+  constructor(fragmentBytes: number, onLost: (id: number, header: PublicationHeader | undefined) => void) {
+    this.#fragmentBytes = fragmentBytes
+    this.#onLost = onLost
+  }
+
+  /** Copies a fragment, whose `bytes` the caller has bounded. @returns the publication that it completes, if it does */
+  add({ id, index, bytes, header, content }: Fragment): Publication | undefined {
+    const publication = this.#incomplete.get(id) ?? this.#begin(id, bytes)
+    if (publication.content.length !== bytes) return undefined
+    const { count, size } = cutOf(bytes, this.#fragmentBytes)
+    publication.content.set(content, index * size)
+    publication.header ??= header
+    if (publication.arrived.add(index).size < count) return undefined
+    this.#incomplete.delete(id)
+    return { id, header: publication.header!, content: publication.content }
+  }
+
+  #begin(id: number, bytes: number): Incomplete {
+    const [oldest] = this.#incomplete
+    if (oldest && this.#incomplete.size === MOST_INCOMPLETE) {
+      this.#incomplete.delete(oldest[0])
+      this.#onLost(oldest[0], oldest[1].header)
+    }
+    const publication = { content: new Uint8Array(bytes), arrived: new Set<number>() }
+    this.#incomplete.set(id, publication)
+    return publication
+  }
+}
 
 /**
  * The most ranges of a neighbour that may wait for this peer's own. The oldest is dropped, since a newer version of it

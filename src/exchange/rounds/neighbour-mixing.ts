@@ -1,8 +1,7 @@
 import type { PeerId } from '../../network/transport.ts'
 import { addDifference } from '../aggregation/aggregation-rule.ts'
 import type { GroupRule } from '../aggregation/group-rule.ts'
-import type { WireFormat } from '../compression/wire-format.ts'
-import { decodeAsReceived } from '../compression/wire-format.ts'
+import { decodeAsReceived, type WireFormat } from '../compression/wire-format.ts'
 import type { Topology } from '../topology/topology.ts'
 import type { PeerGroup } from './peer-group.ts'
 

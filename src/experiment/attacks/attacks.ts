@@ -3,7 +3,13 @@ import type { Batch } from '../../compute/engine/engine.ts'
 import { consensusDistance, rootMeanSquare, sumOfSquares } from '../../core/vectors/vector.ts'
 import type { CreateAttack } from './attack.ts'
 import { idle } from './disguise.ts'
-import { signFlip } from './sign-flip.ts'
+
+/** Claims the parameters with the opposite sign. */
+export const signFlip: CreateAttack = () => ({
+  claim: values => {
+    for (let i = 0; i < values.length; i++) values[i] = -values[i]!
+  },
+})
 
 const FACTOR = 5
 

@@ -4,9 +4,8 @@ import { memoryLimit } from '../../core/machine/free-memory.ts'
 import { startThread } from '../../core/threads/thread.ts'
 import { type CalledThread, ThreadCalls } from '../../core/threads/thread-calls.ts'
 import type { Settings } from '../specification/experiment.ts'
-import type { CellRunInit, CellRunner } from './cell-runner.ts'
 import type { CellOutcome } from './outcome.ts'
-import type { CellInit } from './run-cell.ts'
+import type { CellInit, CellRunInit, CellRunner } from './run-cell.ts'
 
 /**
  * The bytes that a thread may retain after a cell. Simulated peers are killed while they wait, and what they wait for

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { CellRecord } from '../cell-record.ts'
-import type { CellRunner } from '../cells/cell-runner.ts'
 import { CellThread } from '../cells/cell-thread.ts'
+import type { CellRunner } from '../cells/run-cell.ts'
 import { type ComputeExperimentInit, computeExperiment, type FinishedCell } from '../compute-experiment.ts'
 import { writeReport } from '../report/write-report.ts'
 import { targetOf } from '../score.ts'

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { CellSample, SiteScore } from '../cell-record.ts'
 import { type CellOutcome, judgeTarget, withModels } from '../cells/outcome.ts'
 import type { Target } from '../score.ts'
@@ -44,11 +44,8 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
   const failure =
     init.failure ?? (sites.some(site => site.hasDiverged) ? 'a validation loss was not finite' : undefined)
   const evaluating = sites.filter(({ losses }) => losses.length > 0)
-  if (evaluating.length === 0 && !failure) {
-    const message =
-      'No site reported a validation loss: pass `evaluate`, a function that returns it, to murmur_mesh.start'
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (evaluating.length === 0 && !failure)
+    throw usage('No site reported a validation loss: pass `evaluate`, a function that returns it, to murmur_mesh.start')
   const steps = history.steps.map(({ ms }) => ms)
   const isUp = (site: SiteHistory, ms: number): boolean => !init.isDown(sites.indexOf(site), history.began + ms)
   const end = Math.max(steps.at(-1) ?? 0, ...evaluating.map(({ losses }) => losses.at(-1)!.x))

@@ -1,7 +1,7 @@
 import { dirname, resolve } from 'node:path'
 import type * as z from 'zod'
 import { sha256Of } from '../../core/bytes/sha256.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { expandHome } from '../../core/files/home-directory.ts'
 import { merged } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn, wrongValue } from '../../core/settings/problems.ts'
@@ -239,10 +239,8 @@ function checkSettings(layers: readonly Changes[], { recordings, overrides, prog
   const misplaced = BESIDE_RUN.find(key => key in writtenRun)
   if (misplaced) return { problems: [wrongValue(['run', misplaced], writtenRun[misplaced], 'beside `run`, not in it')] }
   const [override] = overrides
-  if (settings.mixing && override) {
-    const message = `${override.from}: it measures how a topology mixes, and has no run with settings`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (settings.mixing && override)
+    throw usage(`${override.from}: it measures how a topology mixes, and has no run with settings`)
   if (settings.environment && !program)
     return { problems: [wrongValue(['environment'], settings.environment, 'left out without a `command`')] }
   const stated = overridden(withImpliedAlgorithm(writtenRun, overrides), overrides) as Program['settings']

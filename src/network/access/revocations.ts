@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { decodeBase64, encodeBase64 } from '../../core/bytes/base64.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { PeerId } from '../transport.ts'
 import type { Admitted } from './credential.ts'
 import { isSignedBy, type SigningKey } from './signatures.ts'
@@ -65,10 +65,8 @@ export const excludedBy = (list: Revocations | undefined): string[] =>
 /** Adds entries to a list, and signs the result. @throws MurmurError `USAGE` if the list is full */
 export function revoke(key: SigningKey, run: string, before: readonly string[], ...entries: string[]): Revocations {
   const revoked = [...new Set([...before, ...entries])]
-  if (revoked.length > MAX_REVOKED) {
-    const message = `Expected at most ${MAX_REVOKED} revocations: start the run in another directory, with a new key`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (revoked.length > MAX_REVOKED)
+    throw usage(`Expected at most ${MAX_REVOKED} revocations: start the run in another directory, with a new key`)
   return { revoked, signature: encodeBase64(key.sign(statement(run, revoked))) }
 }
 

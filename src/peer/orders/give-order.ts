@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { isLocked } from '../../core/files/file-lock.ts'
 import { peerNameOf } from '../../core/mesh/peer-name.ts'
 import { systemClock as clock } from '../../core/time/clock.ts'
@@ -79,8 +79,7 @@ export async function leaveRun(directory: string, given: Invitation | undefined,
   if (await isLocked(paths.lock)) return await markLeft(paths.root, run).then(() => null)
   // Without a usable stored invitation, the error below asks the user for one.
   const invitation = given ?? (await lastInvitation(paths).catch(() => undefined))
-  if (invitation?.run !== run)
-    throw new MurmurError({ code: 'USAGE', message: 'Expected --invitation with the one that this site joined with' })
+  if (invitation?.run !== run) throw usage('Expected --invitation with the one that this site joined with')
   await markLeft(paths.root, run)
   await using resources = new AsyncDisposableStack()
   const own = { invitation, identityPath: paths.identity, ticketOf: () => invitation.ticket }
@@ -106,7 +105,7 @@ export async function endEnrolment(paths: RunPaths, enrolment: Enrolment, signal
 async function runIn(paths: RunPaths): Promise<string> {
   const specification = await readRunSpecification(paths)
   if (specification) return runId(specification)
-  throw new MurmurError({ code: 'USAGE', message: `${paths.root} holds no run: pass this site's run directory` })
+  throw usage(`${paths.root} holds no run: pass this site's run directory`)
 }
 
 interface VisitInit {

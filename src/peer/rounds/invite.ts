@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { refuseNewer } from '../../core/files/refuse-newer.ts'
 import { isErrno, storageError } from '../../core/files/storage.ts'
 import { generationOf, revoke } from '../../network/access/revocations.ts'
@@ -46,12 +46,8 @@ export async function invite(
   directory: string,
   { expires, peer, addresses, stay }: InviteInit,
 ): Promise<OwnInvitation> {
-  if (addresses && addresses.length > MAX_ADDRESSES) {
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `Expected at most ${MAX_ADDRESSES} addresses, got ${addresses.length}`,
-    })
-  }
+  if (addresses && addresses.length > MAX_ADDRESSES)
+    throw usage(`Expected at most ${MAX_ADDRESSES} addresses, got ${addresses.length}`)
   const paths = runPaths(directory)
   const { key, run: present } = await ownRun(paths)
   const run = stay ? groupId(key.publicKey) : present

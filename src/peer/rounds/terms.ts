@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import * as z from 'zod'
 import { encodeBase64Url } from '../../core/bytes/base64.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { readStored, writeStored } from '../../core/files/stored-json.ts'
 import { answerNeeded } from '../../core/question.ts'
 import { type Change, listChanges } from '../../core/settings/changes.ts'
@@ -208,8 +208,7 @@ export async function requireTerms(root: string, offered: Terms, init: TermsInit
  */
 export async function acceptTerms(root: string): Promise<Objection[]> {
   const { accepted, refused } = await readTerms(root)
-  if (!accepted || !refused)
-    throw new MurmurError({ code: 'USAGE', message: `${root} has refused no settings, so there is nothing to accept` })
+  if (!accepted || !refused) throw usage(`${root} has refused no settings, so there is nothing to accept`)
   await writeTerms(root, refused)
   return objectionsTo(accepted, refused, true)
 }

@@ -7,7 +7,7 @@ import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
 import { firstStageDecoder, PytorchBlocks } from '../../compute/lending/pytorch-blocks.ts'
 import { openWorkerBlocks } from '../../compute/lending/worker-blocks.ts'
 import { requireEngine } from '../../core/distribution.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/machine/free-memory.ts'
 import { requireFreeMemory } from '../../core/machine/require-free-memory.ts'
 import type { LentBlocks } from '../../core/model/lent-blocks.ts'
@@ -77,10 +77,9 @@ function builtInStage(model: StagedModel, init: StageInit): { read: ReadModel; s
   const network = networkOf(model.settings, model.model.vocabulary)
   if (!network) {
     const remedy = model.hasBase ? 'pass --backend pytorch' : 'leave out --borrow, and collect the stages with --from'
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `The built-in decoder cannot compute this model's stages, as it needs attention heads whose size is a multiple of 16 (8 without RoPE): ${remedy}`,
-    })
+    throw usage(
+      `The built-in decoder cannot compute this model's stages, as it needs attention heads whose size is a multiple of 16 (8 without RoPE): ${remedy}`,
+    )
   }
   const { first, count } = model.own.range
   const own = { ...network, blocks: network.blocks.slice(first, first + count) }

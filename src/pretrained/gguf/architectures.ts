@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { llamaVariations } from '../../compute/models/llama-variations.ts'
 import { blocksOf, type ModelConfig, type TransformerConfig, transformerOf } from '../../compute/models/registry.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { Config } from '../architectures/architecture.ts'
 import { architectures, requireArchitecture } from '../architectures/architectures.ts'
 import { differingSettings } from '../architectures/compare-settings.ts'
@@ -75,10 +75,7 @@ export function storeArchitecture(model: ModelConfig): StoredArchitecture {
   const settings = transformerOf(model)
   if (!settings || (settings.kind === 'gpt' && settings.experts !== undefined)) {
     const found = settings ? 'a mixture of experts' : `one of kind ${model.kind}`
-    throw new MurmurError({
-      code: 'USAGE',
-      message: `Expected a model of kind gpt or llama for a GGUF file, got ${found}`,
-    })
+    throw usage(`Expected a model of kind gpt or llama for a GGUF file, got ${found}`)
   }
   const { gguf } = requireArchitecture(settings)
   const name = settings.pruned ? PRUNED[settings.kind] : gguf.name

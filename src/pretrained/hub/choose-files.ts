@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { splitPaths, unsplitPath } from '../gguf/split-gguf.ts'
 import { NAMED_TEMPLATES } from '../huggingface/folder-template.ts'
 import { holdsPeft, PEFT_WEIGHTS, requirePeftWeights } from '../huggingface/peft-config.ts'
@@ -49,10 +49,8 @@ export function chooseGguf(name: HubName, paths: readonly string[]): string | un
     const message = `The model ${model} has no GGUF file ${file}: it has ${listed(all) || 'none'}`
     throw new MurmurError({ code: 'MODEL_MISSING', message })
   }
-  if (matching.length > 1) {
-    const message = `Expected one GGUF file of the model, as in ${model}:${first}; it has ${listed(matching)}`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (matching.length > 1)
+    throw usage(`Expected one GGUF file of the model, as in ${model}:${first}; it has ${listed(matching)}`)
   const missing = splitPaths(first).find(part => !paths.includes(part))
   if (missing === undefined) return first
   throw invalidModel(model, `its part ${missing} is missing`)

@@ -4,7 +4,7 @@ import { join, posix } from 'node:path'
 import { listSome } from '../../compute/data/files/invalid-data.ts'
 import { splitOfName } from '../../compute/data/files/split-names.ts'
 import { sha256Of } from '../../core/bytes/sha256.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { makeDirectory, storageError } from '../../core/files/storage.ts'
 import { systemClock as clock } from '../../core/time/clock.ts'
 import { withDeadline } from '../../core/time/deadline.ts'
@@ -68,8 +68,7 @@ function parseAddress(address: string): { name: HubName; path: string } {
   const name = parseHubName(repository)
   if (name && (path === '' || staysInside(path)))
     return { name: { ...name, repository: `datasets/${name.repository}` }, path }
-  const message = `Expected a data set as hf://datasets/owner/name[@revision][/path], got ${JSON.stringify(address)}`
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage(`Expected a data set as hf://datasets/owner/name[@revision][/path], got ${JSON.stringify(address)}`)
 }
 
 function chooseFiles(

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { expandHome } from '../../core/files/home-directory.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { profileTokens, readLogins } from './stored-logins.ts'
@@ -44,7 +44,7 @@ export async function hubSettings(env: NodeJS.ProcessEnv): Promise<HubSettings> 
 function parseEndpoint(text: string): URL {
   const url = URL.parse(text.trim().replace(/\/*$/, '/'))
   if (url && /^https?:$/.test(url.protocol)) return url
-  throw new MurmurError({ code: 'USAGE', message: 'Expected HF_ENDPOINT to begin with https:// or http://' })
+  throw usage('Expected HF_ENDPOINT to begin with https:// or http://')
 }
 
 async function readToken(
@@ -58,8 +58,7 @@ async function readToken(
   // A user who is not logged in has no such file, and needs none for public models.
   const token = given || (await readEditedFile(path).catch(() => '')).trim()
   if (/^[!-~]*$/.test(token)) return { token: token || undefined, tokenFile: given ? undefined : path }
-  const message = `Expected one access token in ${given ? 'HF_TOKEN' : path}, found spaces or characters outside ASCII`
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage(`Expected one access token in ${given ? 'HF_TOKEN' : path}, found spaces or characters outside ASCII`)
 }
 
 const expand = (path: string): string => resolve(expandHome(path))

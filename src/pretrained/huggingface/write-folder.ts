@@ -1,6 +1,6 @@
 import { plainChat } from '../../compute/data/chat/chat-template.ts'
 import { type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { requireArchitecture } from '../architectures/architectures.ts'
 import type { MayHoldExpert } from '../expert-mark.ts'
 import type { StagedFiles } from '../staged-files.ts'
@@ -46,10 +46,8 @@ export async function writeHuggingFace(
     const message = 'transformers cannot load this mixture of experts: export it with --onnx'
     throw new MurmurError({ code: 'USAGE', message, details: { route: 'token' } })
   }
-  if (model.pruned) {
-    const message = 'transformers cannot load a pruned model, whose blocks differ in size: export it with --onnx'
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (model.pruned)
+    throw usage('transformers cannot load a pruned model, whose blocks differ in size: export it with --onnx')
   const architecture = requireArchitecture(model)
   const config = {
     ...architecture.write(model),

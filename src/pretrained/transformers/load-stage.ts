@@ -1,7 +1,7 @@
 import { AdapterSet } from '../../compute/pytorch/adapter-set.ts'
 import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { type LoadedBase, loadBase } from '../../compute/pytorch/load-base.ts'
-import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { isErrorCode, usage } from '../../core/errors.ts'
 import type { StagedModel } from '../blocks/staged-model.ts'
 import { filesOf, type OpenPytorchInit } from './open-pytorch.ts'
 
@@ -14,8 +14,7 @@ export async function loadStage(model: StagedModel, init: OpenPytorchInit): Prom
   const unsupported = weights === 'int8' ? '--weights int8' : !model.hasBase && 'a model that was trained from scratch'
   const choice = await choosePytorch(backend, { isBuiltIn: !model.base.outlined, suits: !unsupported }, init)
   if (!choice) return undefined
-  if (unsupported)
-    throw new MurmurError({ code: 'USAGE', message: `The PyTorch backend does not support ${unsupported}` })
+  if (unsupported) throw usage(`The PyTorch backend does not support ${unsupported}`)
   init.onProgress?.({ task: `${choice.why ?? ''} Loading ${model.own.name} of ${model.name} into PyTorch`.trim() })
   const { first, count } = model.own.range
   const [embedding, ...rest] = model.model.parts!

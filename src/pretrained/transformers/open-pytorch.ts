@@ -6,7 +6,7 @@ import { AdapterSet } from '../../compute/pytorch/adapter-set.ts'
 import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { loadBase } from '../../compute/pytorch/load-base.ts'
 import { PytorchGenerator } from '../../compute/pytorch/pytorch-generator.ts'
-import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { isErrorCode, usage } from '../../core/errors.ts'
 import { storedBase } from '../gguf/locate-tensors.ts'
 import { isSplit } from '../gguf/split-gguf.ts'
 import { isModelFolder, transformersFolder } from '../huggingface/model-folder.ts'
@@ -33,8 +33,7 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
   ].filter(Boolean)
   const choice = await choosePytorch(backend, { isBuiltIn: !base.outlined, suits: !unsupported }, init)
   if (!choice) return undefined
-  if (unsupported)
-    throw new MurmurError({ code: 'USAGE', message: `The PyTorch backend does not support ${unsupported}` })
+  if (unsupported) throw usage(`The PyTorch backend does not support ${unsupported}`)
   requireContext(context, model.model.context)
   init.onProgress?.({ task: `${choice.why ?? ''} Loading ${model.name} into PyTorch`.trim() })
   const adapters = new AdapterSet(lora, new Map(loras))

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { ancestorsAfter, type History, lineageAfter } from '../checkpoint/ancestors.ts'
 import { ROUNDS } from '../checkpoint/run-directory.ts'
 import type { StoredRound } from '../checkpoint/stored-rounds.ts'
@@ -42,10 +42,11 @@ export function decideRound(contents: DirectoryContents, request: StartRequest):
   if (!isNew) return requireAttempt(last, asked)
   if (isMoved && from !== undefined) throw usage(`${from} holds an adapter of another base: leave out --weights`)
   if (!isMoved && foreignWeights && !foreignWeights.beganSeries)
-    throw usage(
-      `A later round starts from a model of its own run, and ${foreignWeights.path} is none: give --weights a folder below ${join(path, ROUNDS)} or a copy of that run directory, leave it out, or start a new run in another --directory`,
-      { path: foreignWeights.path },
-    )
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `A later round starts from a model of its own run, and ${foreignWeights.path} is none: give --weights a folder below ${join(path, ROUNDS)} or a copy of that run directory, leave it out, or start a new run in another --directory`,
+      details: { path: foreignWeights.path },
+    })
   if (!isMoved) requireContinuable(start, changesOf(start.specification, asked))
   const round = { last, start, isMoved }
   return { kind: 'round', directory: path, specification: specificationOf(round, history, request), ...round }
@@ -137,9 +138,6 @@ function isAskedFor(last: HeldRun, contents: DirectoryContents, request: StartRe
   // line must not leave them behind.
   return progress?.isFinished ?? true
 }
-
-const usage = (message: string, details?: { path: string }): MurmurError =>
-  new MurmurError({ code: 'USAGE', message, ...(details && { details }) })
 
 function noModel(path: string): MurmurError {
   const message = `${path} holds no finished round to start from: train one, or take part in one with \`murmur join\``

@@ -1,6 +1,6 @@
 import type { GenerationInit } from '../../compute/generate/token-generator.ts'
 import type { ConstrainedDecoding } from '../../compute/grammar/constrained-decoding.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { type AnswerTokenizer, withoutPersonalData } from '../escalation/escalation.ts'
 import type { Origin } from '../escalation/origin.ts'
@@ -70,8 +70,7 @@ function generatorFor(
   { constrained }: AnswersComponents,
 ): AnsweringModel['generator'] {
   if (!constraint) return model.generator
-  if (!constrained)
-    throw new MurmurError({ code: 'USAGE', message: '`response_format` and `tools` need `murmur serve`' })
+  if (!constrained) throw usage('`response_format` and `tools` need `murmur serve`')
   return {
     context: model.generator.context,
     generate: (init, signal) => constrained.generate(model, constraint, init, signal),

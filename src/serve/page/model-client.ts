@@ -1,5 +1,10 @@
-import type { AnsweringModel, ErrorBody, Piece, ServedModel } from '../../browser/chat/answering-model.ts'
-import { Refused } from '../../browser/chat/answering-model.ts'
+import {
+  type AnsweringModel,
+  type ErrorBody,
+  type Piece,
+  Refused,
+  type ServedModel,
+} from '../../browser/chat/answering-model.ts'
 import type { Origin } from '../../browser/chat/origin.ts'
 import { eventData } from './event-data.ts'
 

@@ -5,11 +5,22 @@ import { type Access, isLoopback, loopbackAccess, tokenAccess, type Verdict } fr
 import { errorBody, HttpServer, type HttpServerInit, type Routes, type Upgrade } from '../../http/http-server.ts'
 import { pageFiles } from '../../http/page-files.ts'
 import type { PageInvitation } from '../api/invitation.ts'
+import type { Backend } from '../api/page-protocol.ts'
 import { addChatFiles } from './chat-files.ts'
 import { addModelRoutes, type NewestModel } from './model-routes.ts'
 import type { Encoding, PackedFile } from './packed-file.ts'
+import { RUNTIME_PATHS } from './runtime-paths.ts'
+import { withImports } from './script-imports.ts'
 import { addTextRoutes, type TextFile } from './text-routes.ts'
-import { trainingFiles } from './training-files.ts'
+
+/** Lists the code that a page still has to load when its button is pressed. */
+export async function trainingFiles(packed: ReadonlyMap<string, PackedFile>, backend: Backend): Promise<PackedFile[]> {
+  // The trainer loads the scripts that it shares with the peer again, where the browser caches nothing.
+  const trainer = await withImports('/trainer.js', packed, 'static')
+  // Samples are written on the processor, whatever trains.
+  const paths = new Set([...trainer, ...RUNTIME_PATHS.cpu, ...RUNTIME_PATHS[backend]])
+  return [...paths].flatMap(path => packed.get(path) ?? [])
+}
 
 export interface PageServerInit extends Pick<HttpServerInit, 'host' | 'port' | 'anyPort' | 'certificate'> {
   /** What browsers run besides the page, by its path. */

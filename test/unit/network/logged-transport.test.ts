@@ -9,7 +9,7 @@ import { statusTopic } from '../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../src/network/memory.ts'
 import { request } from '../../../src/network/request.ts'
 import type { Channel } from '../../../src/network/transport.ts'
-import { logState } from '../../../src/peer/training/recording/log-state.ts'
+import { logState } from '../../../src/peer/training/recording/open-records.ts'
 import { fetchFile, serveFile } from '../../../src/peer/transfer/file-protocol.ts'
 import { askResult } from '../../../src/peer/transfer/result-protocol.ts'
 

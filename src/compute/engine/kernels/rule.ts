@@ -1,6 +1,5 @@
 import type { GraphBuilder } from '../builder.ts'
-import type { Attribute, DataType, Value } from '../graph.ts'
-import { sizeOf } from '../graph.ts'
+import { type Attribute, type DataType, sizeOf, type Value } from '../graph.ts'
 
 /** Translates a tfjs kernel: appends nodes to the graph and returns the values of its outputs. */
 export type KernelRule = (

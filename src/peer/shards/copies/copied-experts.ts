@@ -1,5 +1,5 @@
 import { trainsExperts } from '../../../compute/trainer/trainer.ts'
-import { MurmurError } from '../../../core/errors.ts'
+import { usage } from '../../../core/errors.ts'
 import type { ShardResult } from '../../../core/events/run-report.ts'
 import { isExpert, trainedShards } from '../../../core/model/shard-layout.ts'
 import { withReplaceableHandlers } from '../../../network/replaceable-handlers.ts'
@@ -58,8 +58,7 @@ export class CopiedExperts extends WholeModel {
   #createMixture(): MixtureHosting {
     const { specification, keeps: pinned = [] } = this.#init
     const { trainer, random, member } = this.#c
-    if (!trainsExperts(trainer))
-      throw new MurmurError({ code: 'USAGE', message: 'Expected a trainer that can train experts' })
+    if (!trainsExperts(trainer)) throw usage('Expected a trainer that can train experts')
     const { interval, timeout } = specification.heartbeat
     return new MixtureHosting(
       {

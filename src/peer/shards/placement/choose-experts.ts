@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../core/errors.ts'
+import { usage } from '../../../core/errors.ts'
 import { random } from '../../../core/math/random.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import type { Status } from '../../../network/membership/status.ts'
@@ -12,8 +12,7 @@ import type { PeerId, Transport } from '../../../network/transport.ts'
  */
 export function refuseOwnText(ownText: boolean | undefined): void {
   if (!ownText) return
-  const message = '--own-text needs sequence-routed experts: set `route: sequence`, or leave it out'
-  throw new MurmurError({ code: 'USAGE', message })
+  throw usage('--own-text needs sequence-routed experts: set `route: sequence`, or leave it out')
 }
 
 /**

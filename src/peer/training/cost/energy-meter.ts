@@ -2,8 +2,7 @@ import { availableParallelism, cpus } from 'node:os'
 import type { Energy } from '../../../core/events/telemetry.ts'
 import { gpuProcesses } from '../../../core/machine/gpu-processes.ts'
 import { readSystem, type System } from '../resources/read-system.ts'
-import { gpuWatts } from './nvidia-smi.ts'
-import { Rapl } from './rapl.ts'
+import { gpuWatts, Rapl } from './sensors.ts'
 
 export interface EnergyInit {
   /** The name of the backend that computes, such as `cuda`. */

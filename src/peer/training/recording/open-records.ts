@@ -1,5 +1,6 @@
+import { debug } from '../../../core/debug-log.ts'
 import type { MurmurError } from '../../../core/errors.ts'
-import { silentTelemetry, type Telemetry, warn } from '../../../core/events/telemetry.ts'
+import { silentTelemetry, type Telemetry, type TelemetryEvent, warn } from '../../../core/events/telemetry.ts'
 import { onRenewalFailure } from '../../../core/files/lock-renewal.ts'
 import { systemClock } from '../../../core/time/clock.ts'
 import type { PeerId } from '../../../network/transport.ts'
@@ -7,7 +8,51 @@ import { AuditLog, type AuditLogComponents } from '../../../run/audit/audit-log.
 import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 import { EventLog } from '../../../run/records/event-log.ts'
 import { type RecordSink, recorder } from '../../../run/records/recorder.ts'
-import { logState } from './log-state.ts'
+
+/** Writes a change of state to the debug log. */
+export function logState(event: TelemetryEvent): void {
+  const fields = debug.state && fieldsOf(event)
+  if (fields) debug.state?.('%s %s', event.type, JSON.stringify(fields))
+}
+
+/** Returns the fields of an event that may be logged. The others hold names, paths, messages or losses. */
+function fieldsOf(event: TelemetryEvent): object | undefined {
+  switch (event.type) {
+    case 'state':
+      return { state: event.state, fraction: event.fraction }
+    case 'membership':
+      return { change: event.change, peer: event.peer, live: event.live }
+    case 'status':
+      return { peer: event.peer, state: event.state, step: event.step }
+    case 'waiting': {
+      if (!event.wait) return { isOver: true }
+      const { reason, sites, more, limitMs } = event.wait
+      return { reason, sites: sites.map(({ peer }) => peer), more, limitMs }
+    }
+    case 'progress':
+      return { done: event.done, slowest: event.slowest?.peer }
+    case 'exchange':
+    case 'copy':
+    case 'feedback':
+    case 'answer':
+      return event.outcome === 'ok' ? undefined : { partner: event.partner, outcome: event.outcome }
+    case 'warning':
+      return { reason: event.reason }
+    case 'incident':
+      return { kind: event.kind, step: event.step }
+    case 'order':
+      return { order: event.order }
+    case 'checkpoint':
+    case 'evaluation':
+      return { step: event.step }
+    case 'final-mean':
+      return { peers: event.peers }
+    case 'result':
+      return { sharedWith: event.sharedWith.length, notSharedWith: event.notSharedWith.length }
+    default:
+      return undefined
+  }
+}
 
 export interface RecordAuthor extends Pick<AuditLogComponents, 'sign' | 'protection'> {
   paths: RunPaths

@@ -1,7 +1,6 @@
 import test from 'ava'
-import { chooseStrategy, describeStrategy } from '../../../../src/compute/blockwise/choose-strategy.ts'
 import { memoryNeeds } from '../../../../src/compute/blockwise/memory-needs.ts'
-import { prepareBase } from '../../../../src/compute/blockwise/prepare-base.ts'
+import { chooseStrategy, describeStrategy, prepareBase } from '../../../../src/compute/blockwise/prepare-base.ts'
 import { adaptedOnDisk } from '../../../support/blockwise.ts'
 
 const tensors = ['F16', 'Q4_0', 'Q4_0'].map((format, i) => ({ name: `${i}`, format, float32: 100, stored: 20 }))

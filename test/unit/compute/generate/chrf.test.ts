@@ -1,5 +1,5 @@
 import test from 'ava'
-import { chrF } from '../../../../src/compute/generate/chrf.ts'
+import { chrF } from '../../../../src/compute/generate/generated-answers.ts'
 
 /** From sacreBLEU 2.6.0: `sentence_chrf(answer, [reference]).score`. */
 const CASES: [answer: string, reference: string, score: number][] = [

@@ -1,7 +1,6 @@
 import test from 'ava'
-import { calibrate } from '../../../../src/compute/generate/calibrate.ts'
+import { calibrate, isotonic } from '../../../../src/compute/generate/calibrate.ts'
 import { confidenceIn, marginFor } from '../../../../src/compute/generate/confidence.ts'
-import { isotonic } from '../../../../src/compute/generate/isotonic.ts'
 import type { GeneratedToken } from '../../../../src/compute/generate/token-generator.ts'
 import { random } from '../../../../src/core/math/random.ts'
 

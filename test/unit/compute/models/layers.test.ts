@@ -2,8 +2,8 @@ import * as tf from '@tensorflow/tfjs-core'
 import '@tensorflow/tfjs-backend-cpu'
 import test from 'ava'
 import { registerGradients } from '../../../../src/compute/engine/tfjs-gradients.ts'
+import { rotate } from '../../../../src/compute/models/grouped-attention.ts'
 import { crossEntropy, gelu, layerNorm, rmsNorm, swiglu } from '../../../../src/compute/models/layers.ts'
-import { rotate } from '../../../../src/compute/models/rotary.ts'
 import { random } from '../../../../src/core/math/random.ts'
 
 test.before(async () => {

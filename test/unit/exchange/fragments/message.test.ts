@@ -1,6 +1,6 @@
 import test from 'ava'
 import { random } from '../../../../src/core/math/random.ts'
-import { Assembly } from '../../../../src/exchange/fragments/assembly.ts'
+import { Assembly } from '../../../../src/exchange/fragments/inbox.ts'
 import {
   cutOf,
   decodeFragment,

@@ -1,6 +1,5 @@
 import test from 'ava'
-import { estimate, median } from '../../../../src/experiment/statistics/estimate.ts'
-import { studentQuantile } from '../../../../src/experiment/statistics/student.ts'
+import { estimate, median, studentQuantile } from '../../../../src/experiment/statistics/estimate.ts'
 
 /** The usual tables of two-sided 95% and 99% points. */
 const table: readonly [degrees: number, t95: number, t99: number][] = [

@@ -4,8 +4,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { GraphBuilder } from '../../../../../src/compute/engine/builder.ts'
 import type { Graph } from '../../../../../src/compute/engine/graph.ts'
-import { anchoredValues } from '../../../../../src/compute/engine/onnx/anchors.ts'
-import { serialize } from '../../../../../src/compute/engine/onnx/serialize.ts'
+import { anchoredValues, serialize } from '../../../../../src/compute/engine/onnx/serialize.ts'
 import { loadRuntime } from '../../../../../src/compute/engine/runtime.ts'
 
 /** Like a step: `Cos` is saved for the end, and `Sin` and `Abs` are results that branch off on the way. */

@@ -11,8 +11,7 @@ import type { Transport } from '../../../../../src/network/transport.ts'
 import { ExpertSubjects } from '../../../../../src/peer/shards/copies/expert-subject.ts'
 import { FEEDBACK_PROTOCOL, feedbackMessages } from '../../../../../src/peer/shards/copies/feedback-protocol.ts'
 import { FeedbackSender } from '../../../../../src/peer/shards/copies/feedback-sender.ts'
-import { FeedbackWeights } from '../../../../../src/peer/shards/copies/feedback-weights.ts'
-import { serveFeedback } from '../../../../../src/peer/shards/copies/serve-feedback.ts'
+import { FeedbackWeights, serveFeedback } from '../../../../../src/peer/shards/copies/serve-feedback.ts'
 
 const EXPERTS = ['expert-0', 'expert-1']
 const EVERY = 10

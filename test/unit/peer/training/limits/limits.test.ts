@@ -3,8 +3,7 @@ import { PeerHealth } from '../../../../../src/cli/sessions/peer-health.ts'
 import { VirtualTime } from '../../../../../src/core/time/virtual-time.ts'
 import { cpuThrottle } from '../../../../../src/peer/training/limits/cpu-throttle.ts'
 import { parseHours } from '../../../../../src/peer/training/limits/hours.ts'
-import { openLimits } from '../../../../../src/peer/training/limits/open-limits.ts'
-import { isOnBattery } from '../../../../../src/peer/training/limits/power-source.ts'
+import { isOnBattery, openLimits } from '../../../../../src/peer/training/limits/open-limits.ts'
 import { mockSystem } from '../../../../support/mock-system.ts'
 
 test('hours are local, may cross midnight, and exclude their end', t => {
