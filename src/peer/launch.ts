@@ -248,7 +248,7 @@ async function passAnnouncements(
  */
 export async function createRun(
   given: RunSpecification,
-  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate' | 'shareModel'>,
+  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate' | 'shareModel' | 'external'>,
   signal: AbortSignal,
 ): Promise<string> {
   await using resources = new AsyncDisposableStack()
@@ -256,7 +256,7 @@ export async function createRun(
   const { directory } = await openOwnRun(
     given,
     // Nothing is sent yet. The run is checked for a site's expert when it starts.
-    { ...init, mayLackData: true, isUnique: init.runKey === undefined, audience: 'home', sharedWith: 'invited' },
+    { ...init, loop: loopModelOf(init), mayLackData: true, isUnique: init.runKey === undefined, audience: 'home', sharedWith: 'invited' },
     resources,
     signal,
   )
