@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { currentRound, readRound } from '../../src/run/checkpoint/stored-rounds.ts'
-import { departureText } from '../../src/tasks/rounds/departure-text.ts'
+import { departureText } from '../../src/tasks/rounds/site-states.ts'
 import { FIRST_WEEK, Plants, partOf, promptOf, standingOf } from '../support/plants.ts'
 import { until } from '../support/until.ts'
 

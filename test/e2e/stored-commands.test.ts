@@ -6,6 +6,7 @@ import { parse } from 'yaml'
 import { changesBetween } from '../../src/core/settings/changes.ts'
 import { writeDrawnDigits } from '../../src/experiment/simulation/drawn-digits.ts'
 import { externalSpecification } from '../../src/peer/external/external-specification.ts'
+import type { ExternalTrainer } from '../../src/peer/external/external-trainer.ts'
 import { createRun } from '../../src/peer/launch.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 
@@ -42,7 +43,7 @@ async function begin({ file, flags = '', settings }: Recorded, directory: string
     await murmurInProcess('invite', 'user.yaml', ...words, '-d', directory, '--address', '127.0.0.1:1').ended
   } else {
     const external = { tensors: [{ name: 'weight', shape: [4] }] }
-    const init = { directory, external }
+    const init = { directory, external: external as unknown as ExternalTrainer }
     await createRun(externalSpecification(external, settings), init, new AbortController().signal)
   }
   return await readFile(join(directory, 'run.yaml'), 'utf8')

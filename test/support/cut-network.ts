@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { random } from '../../src/core/math/random.ts'
 import { systemClock } from '../../src/core/time/clock.ts'
 import { LinkProxy } from '../../src/tasks/chaos/link-proxy.ts'
-import { NamespaceSites } from '../../src/tasks/chaos/namespace-sites.ts'
+import { NamespaceSites } from '../../src/tasks/chaos/own-network.ts'
 import { ShapedLinks } from '../../src/tasks/chaos/shaped-links.ts'
 
 // Runs in a network of its own. Process `a` writes to `b`, which answers with the same; prints who called, and what `a` heard while

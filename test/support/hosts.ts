@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { ExecutionContext } from 'ava'
-import { SYSTEM_PROGRAMS } from '../../src/tasks/chaos/namespace-sites.ts'
+import { SYSTEM_PROGRAMS } from '../../src/tasks/chaos/own-network.ts'
 import { type DeclareTest, needs, optional } from './prerequisites.ts'
 
 const SCRIPT = join(import.meta.dirname, 'hosts.sh')

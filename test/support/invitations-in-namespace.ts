@@ -14,7 +14,7 @@ import { serveRun } from '../../src/peer/connection/run-protocol.ts'
 import { type Invitation, parseInvitation } from '../../src/run/access/invitation.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'
-import { SYSTEM_PROGRAMS } from '../../src/tasks/chaos/namespace-sites.ts'
+import { SYSTEM_PROGRAMS } from '../../src/tasks/chaos/own-network.ts'
 import { until } from './until.ts'
 
 if (Object.keys(networkInterfaces()).length > 0) throw new Error('Expected an empty network namespace')

@@ -1,7 +1,7 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { SYSTEM_PROGRAMS } from '../../src/tasks/chaos/namespace-sites.ts'
+import { SYSTEM_PROGRAMS } from '../../src/tasks/chaos/own-network.ts'
 import { type DeclareTest, optional } from './prerequisites.ts'
 
 const AVA = join(import.meta.dirname, '../../node_modules/ava/entrypoints/cli.mjs')

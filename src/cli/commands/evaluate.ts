@@ -122,7 +122,7 @@ async function compare(context: CommandContext, options: Options, names: readonl
   if (options.batches) output.warn('--batches has no effect: examples are measured whole')
   const { compareModels } = await import('../../tasks/compare/compare-models.ts')
   const { comparisonPage } = await import('../../tasks/compare/comparison-page.ts')
-  const { comparisonText } = await import('../results/comparison-text.ts')
+  const { comparisonText } = await import('../results/report-tables.ts')
   const printed = options.show === true ? SHOWN.terminal : (options.show ?? 0)
   const comparison = await compareModels(context, names, { ...options, show: Math.max(printed, file ? SHOWN.page : 0) })
   const result = { ...comparison, samples: comparison.samples.slice(0, printed) }

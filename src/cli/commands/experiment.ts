@@ -100,7 +100,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
 async function list({ output }: CommandContext, parallel: number): Promise<void> {
   requireEngine('`experiment`')
   const { listExperiments } = await import('../../experiment/list-experiments.ts')
-  const { listLines } = await import('../results/experiment-list.ts')
+  const { listLines } = await import('../results/experiment-lines.ts')
   const listed = await listExperiments(parallel)
   output.result(listed, () => listLines(listed, parallel, output.columns ?? Infinity).join('\n'))
 }

@@ -5,18 +5,11 @@ import { type Bar, type FigureName, methodText, pipelineBars, swarmFigures } fro
 import { namesText } from '../../run/records/result-text.ts'
 import { formatCount, formatDuration, formatPercent } from '../../tasks/format.ts'
 import { sparkline } from '../terminal/chart.ts'
-import { fitFields, type Paint, pad, renderLine, type Span, span, spansWidth } from '../terminal/line.ts'
+import { fitFields, pad, renderLine, type Span, span, spansWidth } from '../terminal/line.ts'
 import { healthLine } from '../terminal/peer-states.ts'
-import { renderMatrix } from './render-matrix.ts'
-import { caveatLines, notablePeers, overviewLines } from './render-overview.ts'
+import type { RenderOptions } from '../terminal/render-peer.ts'
+import { caveatLines, notablePeers, overviewLines, renderMatrix } from './render-overview.ts'
 import { costText } from './summary-texts.ts'
-
-export interface StatusRenderOptions {
-  /** The available width. Nothing rendered exceeds this width or the height in `rows`. */
-  columns: number
-  rows: number
-  paint: Paint
-}
 
 const LABEL = 18
 const VALUE = 10
@@ -40,7 +33,7 @@ export function renderStatus(
   run: RunInfo,
   state: SwarmState,
   curves: Curves,
-  { columns, rows, paint }: StatusRenderOptions,
+  { columns, rows, paint }: RenderOptions,
 ): string[] {
   const { overview } = state
   const method = methodText(run, state.totals)

@@ -6,7 +6,7 @@ import { readTextKind } from '../../pretrained/variants/text-kind-file.ts'
 import type { Escalation } from '../../serve/escalation/escalation.ts'
 import { Sureness } from '../../serve/escalation/sureness.ts'
 import { redactionOf } from '../../tasks/options.ts'
-import type { EscalationOptions } from '../options/escalation-options.ts'
+import type { EscalationOptions } from '../options/answering-options.ts'
 import type { CommandContext } from '../terminal/context.ts'
 
 /**

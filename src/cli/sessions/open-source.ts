@@ -97,7 +97,7 @@ export async function readDeparture(path: string | undefined): Promise<string | 
   // A path that is no readable folder, such as a file of events, holds no record of a departure.
   if (path === undefined || !(await readdir(path).catch(() => [])).some(name => name.startsWith(LEFT_PREFIX)))
     return undefined
-  return await (await import('../../tasks/rounds/departure-text.ts')).departureText(path)
+  return await (await import('../../tasks/rounds/site-states.ts')).departureText(path)
 }
 
 /** The runs of a directory that has more than one; undefined for anything else. @throws MurmurError `STORAGE_FAILED` */

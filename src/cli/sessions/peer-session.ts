@@ -42,12 +42,11 @@ import {
   shareText,
   successorText,
 } from '../results/start-notes.ts'
-import { bestText, costText } from '../results/summary-texts.ts'
+import { bestText, costText, TimeSpent } from '../results/summary-texts.ts'
 import type { CommandContext } from '../terminal/context.ts'
 import { type PeerView, silentView } from '../terminal/peer-view.ts'
 import { privacyText } from '../terminal/render-peer.ts'
 import { finalMeanText } from '../terminal/render-plain.ts'
-import { TimeSpent } from '../terminal/time-spent.ts'
 import { checkAfterTraining } from './final-check.ts'
 import type { OwnPage } from './open-page.ts'
 import type { newestModel } from './page-contents.ts'

@@ -1,4 +1,5 @@
-import { constants, fstatSync } from 'node:fs'
+import { subscribe } from 'node:diagnostics_channel'
+import { constants, fstatSync, writeFileSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { Socket } from 'node:net'
 import { dirname, join } from 'node:path'
@@ -10,6 +11,7 @@ import { privateCache } from '../../core/files/cache-directory.ts'
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { readIfPresent } from '../../core/files/storage.ts'
 import { abortable } from '../../core/time/deadline.ts'
+import { placeSchema } from '../../experiment/real/site-place.ts'
 import { findRun } from '../../peer/connection/find-run.ts'
 import { openGate } from '../../peer/connection/open-gate.ts'
 import { externalSpecification } from '../../peer/external/external-specification.ts'
@@ -19,7 +21,7 @@ import { OTHER_TEMPLATE } from '../../peer/external/open-external.ts'
 import { joinPeer, type LaunchInit, startPeer } from '../../peer/launch.ts'
 import { visit } from '../../peer/observe.ts'
 import { isEnrolled } from '../../peer/rounds/enrolment.ts'
-import { markLeft } from '../../peer/sites/left-file.ts'
+import { markLeft } from '../../peer/sites/departure.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { settingsForMaskedRun } from '../../run/migrations/masked-run.ts'
@@ -37,8 +39,54 @@ import type { DashboardOption } from '../options/server-options.ts'
 import { SECURE_SETTINGS } from '../options/setting-options.ts'
 import { chosenOptions } from '../options/site-flags.ts'
 import type { CommandContext } from '../terminal/context.ts'
-import { inExperiment } from './experiment-site.ts'
 import { showPeer } from './peer-session.ts'
+
+interface Asked {
+  hello: Hello
+  options: PeerOptions & DashboardOption
+}
+
+/**
+ * Under `murmur experiment`, replaces a training script's options by the site's place and the settings of the arm (the
+ * variant being tested), so that one script serves all. Otherwise it changes nothing.
+ */
+export function inExperiment({ hello, options }: Asked): Asked {
+  const { MURMUR_EXPERIMENT, MURMUR_INVITATION } = process.env
+  if (!MURMUR_EXPERIMENT || !hello.trainer) return { hello, options }
+  const { callers, rule, ...place } = readVariable('MURMUR_EXPERIMENT', placeSchema)
+  const arm = readVariable('MURMUR_SETTINGS', z.record(z.string(), z.unknown()))
+  const own = Object.entries(hello.settings ?? {}).filter(([key]) => !(key.split('.')[0]! in arm))
+  subscribe('net.client.socket', message => {
+    const { socket } = message as { socket: Socket }
+    socket.prependOnceListener('connect', () => writeFileSync(join(callers, String(socket.localPort)), place.name))
+  })
+  return {
+    hello: { ...hello, invitation: MURMUR_INVITATION || undefined, settings: { ...Object.fromEntries(own), ...arm } },
+    // An experiment measures what a lost site costs, so that is no failure.
+    options: {
+      ...options,
+      ...place,
+      rule,
+      bootstrap: [],
+      mdns: false,
+      relay: false,
+      dashboard: undefined,
+      allowMissing: true,
+    },
+  }
+}
+
+function readVariable<T>(name: string, schema: z.ZodType<T>): T {
+  try {
+    return schema.parse(JSON.parse(process.env[name] ?? ''))
+  } catch (cause) {
+    throw new MurmurError({
+      code: 'USAGE',
+      message: `${name} was not set by \`murmur experiment\`: unset MURMUR_EXPERIMENT`,
+      cause,
+    })
+  }
+}
 
 const fileOf = (run: string): string => join(privateCache('described'), `${run}.json`)
 

@@ -5,10 +5,10 @@ import {
   type Node,
   sameShape,
   type TensorType,
+  typedArray,
   type Value,
 } from './graph.ts'
 import { inferTypes } from './shapes.ts'
-import { typedArray } from './typed-array.ts'
 
 /** Appends nodes in data-flow order and infers the types of their values. */
 export class GraphBuilder {

@@ -1,12 +1,11 @@
 import type { Tensor } from 'onnxruntime-node'
-import { type Graph, graphInputs, type Value } from './graph.ts'
+import { type Graph, graphInputs, type Value, zerosOf } from './graph.ts'
 import { hostTensor } from './host-tensor.ts'
 import { serialize } from './onnx/serialize.ts'
 import { COPY_BARRIER, runInPlace } from './run-in-place.ts'
 import { loadRuntime, type Runtime } from './runtime.ts'
 import { type BindableSession, type Bindings, type Elements, requireInputs, type SessionInit } from './session.ts'
 import { leaseSession, type SessionLease } from './session-cache.ts'
-import { zerosOf } from './typed-array.ts'
 
 /**
  * Opens a graph as one model in onnxruntime.

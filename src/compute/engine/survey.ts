@@ -7,11 +7,10 @@ import {
 } from '@tensorflow/tfjs-core'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { loadJavascript } from './eager/javascript.ts'
-import { type DataType, type Graph, sizeOf, type Value } from './graph.ts'
+import { type DataType, type Graph, sizeOf, typedArray, type Value } from './graph.ts'
 import type { KernelRule, KernelRules } from './kernels/rule.ts'
 import { kernelTable } from './kernels/table.ts'
 import { type Compute, type TraceInput, trace } from './trace.ts'
-import { typedArray } from './typed-array.ts'
 
 /**
  * Traces a model. If a kernel has no rule, searches for all such kernels, so that one error names them all.

@@ -3,7 +3,6 @@ import { createArena } from '../../core/vectors/arena.ts'
 import { addScaled } from '../../core/vectors/vector.ts'
 import { type AdapterSettings, adaptedLayers } from './adapter.ts'
 import type { Model } from './model.ts'
-import { type ModelMemory, tensorOf } from './model-memory.ts'
 
 /** What an adapter adds to one matrix of its base: B A, [outputs, inputs]. */
 interface LowRankChange {
@@ -47,14 +46,6 @@ export function adapterChanges(
       return [weight, { rank, inputs, outputs, a: valuesOf(a, rank * inputs), b: scaled, isInputsFirst }]
     }),
   )
-}
-
-/** Adds the changes to those of the base's parameters that are in memory, in place. */
-export function addChanges(memory: ModelMemory, changes: AdapterChanges): void {
-  for (const { name } of memory.layout.tensors) {
-    const change = changes.get(name)
-    if (change) addChange(tensorOf(memory, name), change)
-  }
 }
 
 /** Working memory for `addChange`. It lies in an arena, where `addScaled` has SIMD loops. */

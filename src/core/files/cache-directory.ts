@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
 import { homeDirectory } from './home-directory.ts'
-import { closeToOthers } from './private-folder.ts'
+import { closeToOthers } from './run-folder.ts'
 
 /**
  * The folder for data that can be regenerated: `$XDG_CACHE_HOME/murmuration`, by default `~/.cache/murmuration` (XDG

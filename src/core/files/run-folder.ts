@@ -1,8 +1,20 @@
-import { existsSync, globSync } from 'node:fs'
+import { chmodSync, existsSync, globSync, statSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { closeToOthers } from './private-folder.ts'
 import { makeDirectory } from './storage.ts'
+
+/** The mode bit of a folder in which all accounts have files, such as /tmp. */
+const STICKY = 0o1000
+
+/** Takes a folder's permissions away from all accounts but its owner. */
+export function closeToOthers(folder: string): void {
+  try {
+    const { mode } = statSync(folder)
+    if (!(mode & STICKY)) chmodSync(folder, mode & 0o7700)
+  } catch {
+    // Some file systems have no modes, and the folder of another account is for that account to close.
+  }
+}
 
 // A run directory holds keys, invitations and a model. So other accounts may not read it, and it is never data.
 

@@ -2,8 +2,8 @@ import { Decoder } from '../../compute/decoder/decoder.ts'
 import { weightBytes } from '../../compute/decoder/network.ts'
 import { tokenTime } from '../../compute/decoder/token-time.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
-import { isIn } from '../../pretrained/blocks/block-pieces.ts'
 import type { DivisibleModel } from '../../pretrained/blocks/divisible-model.ts'
+import { isIn } from '../../pretrained/blocks/model-pieces.ts'
 import { loadModel } from '../../pretrained/load-model.ts'
 
 /** The milliseconds that generating one token takes on this machine. */

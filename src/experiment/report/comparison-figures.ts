@@ -16,7 +16,7 @@ import type { GroupResult, MetricResult } from './analysis.ts'
 import { describeAbsence } from './arm-result.ts'
 import { type Comparison, endedEarlier, type LossDifference, type RatioName } from './comparison.ts'
 import { inUnit, lossUnit, type ReportSpecification } from './report-specification.ts'
-import { formatOf, type ScoreFormat } from './score-format.ts'
+import { formatOf, type ScoreFormat } from './table.ts'
 
 const amounts: Readonly<Record<Currency, (value: number) => string>> = {
   tokens: value => `${formatCount(value)} tokens`,

@@ -8,7 +8,7 @@ import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
 import { CONSENSUS, consensusOf, meanRounds, mixesAlone } from './consensus.ts'
 import { ROUNDING } from './curve-figures.ts'
 import { inUnit, lossUnit, onSet, VIRTUAL } from './report-specification.ts'
-import { formatOf } from './score-format.ts'
+import { formatOf } from './table.ts'
 
 /** A condition whose values are numbers and fit on an axis: 64, "10%", "5x". */
 interface Scaled {

@@ -14,7 +14,7 @@ import { ofSites, plainScore, type Score, scoreIn, siteScore, sitesOf, TRAINING_
 import type { GroupResult } from './analysis.ts'
 import { type ArmResult, countApart } from './arm-result.ts'
 import { curveOf, meanCurve } from './mean-curve.ts'
-import { formatOf } from './score-format.ts'
+import { formatOf } from './table.ts'
 
 type Read = (sample: CellSample) => number
 

@@ -1,5 +1,6 @@
 import type { Drawing } from '../figure/drawing.ts'
 import { type ForestPlot, forestPlot } from '../figure/forest-plot.ts'
+import { formatCount, formatScientific } from '../figure/format.ts'
 import { type LineChart, lineChart } from '../figure/line-chart.ts'
 import { type RowChart, rowChart } from '../figure/row-chart.ts'
 import { costToTarget, LOSS, measuredScore, plainScore, type Score, targetScoreOf } from '../score.ts'
@@ -8,8 +9,7 @@ import { hasRounds } from './arm-result.ts'
 import { currencies, type RatioName } from './comparison.ts'
 import { differenceFigure, ratioFigure, type ratioTitles } from './comparison-figures.ts'
 import { conditionFigures } from './condition-figures.ts'
-import { mixesAlone } from './consensus.ts'
-import { mixingFigure } from './consensus-figures.ts'
+import { CONSENSUS, mixesAlone } from './consensus.ts'
 import {
   consensusFigure,
   lossFigure,
@@ -25,7 +25,50 @@ import {
   worstSiteFigure,
 } from './curve-figures.ts'
 import { idleFigure, stalenessFigure } from './exchange-figures.ts'
+import { curveOf, meanCurve } from './mean-curve.ts'
 import { lossUnit, onSet, type ReportSpecification, VIRTUAL } from './report-specification.ts'
+
+/**
+ * The axis's floor is low enough to show the slope beyond consensus, and above the rounding errors of exact averaging.
+ */
+const FLOOR = CONSENSUS / 1000
+
+/** Remaining share of the consensus distance after each round, on a logarithmic axis. Undefined if there is nothing to draw. */
+export function mixingFigure({ arms }: GroupResult): LineChart | undefined {
+  const lines = arms.flatMap(({ name: label, index, complete }) => {
+    const curves = [...complete.values()].map(cell =>
+      curveOf(
+        cell,
+        sample => sample.time,
+        sample => Math.max(sample.relativeConsensusDistance, Number.MIN_VALUE),
+      ),
+    )
+    const points = meanCurve(curves)
+    return points.length > 0 ? [{ label, index, points }] : []
+  })
+  if (lines.length === 0) return undefined
+  const points = lines.flatMap(line => line.points)
+  const hasSpread = points.some(point => point.low < point.high)
+  return {
+    title: 'Consensus distance',
+    x: { label: 'rounds', kind: 'linear', domain: [0, Math.max(...points.map(point => point.x))], format: formatCount },
+    y: {
+      label: 'Ξ/Ξ₀, Ξ = mean of ‖xᵢ − x̄‖² over peers (logarithmic)',
+      kind: 'log',
+      domain: [
+        Math.max(FLOOR, Math.min(...points.map(point => point.low))),
+        Math.max(...points.map(point => point.high)),
+      ],
+      format: formatScientific,
+    },
+    lines,
+    rules: [{ y: CONSENSUS, label: 'consensus' }],
+    notes: [
+      hasSpread ? 'Line: mean over seeds. Bars: from the lowest to the highest seed.' : 'Line: one seed.',
+      points.some(point => point.low < FLOOR) ? `Values below ${formatScientific(FLOOR)} are cut off.` : '',
+    ].filter(note => note !== ''),
+  }
+}
 
 /** A figure of the report, drawn at any width: for a page, a phone or a file. */
 export interface Figure {

@@ -36,8 +36,7 @@ import { describeDifference, describeRatio, describeVerdict } from './comparison
 import { mixesAlone } from './consensus.ts'
 import { consensusColumns } from './consensus-tables.ts'
 import { inUnit, lossUnit, type ReportSpecification, VIRTUAL } from './report-specification.ts'
-import { formatOf } from './score-format.ts'
-import type { Column, Table } from './table.ts'
+import { type Column, formatOf, type Table } from './table.ts'
 import { idleParts } from './wait-notes.ts'
 
 const lossCaption = (specification: ReportSpecification): string =>

@@ -8,7 +8,7 @@ import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
 import { endedEarlier, scoresAt } from './comparison.ts'
 import { consensusOf } from './consensus.ts'
 import { inUnit, lossUnit, type ReportSpecification, targetName } from './report-specification.ts'
-import { formatOf } from './score-format.ts'
+import { formatOf } from './table.ts'
 
 /** What an experiment's answer compares. Lower is better. */
 export interface Measure {

@@ -2,8 +2,7 @@ import type { CellSample, Holding } from '../cell-record.ts'
 import { NOTHING } from '../figure/format.ts'
 import { type Score, siteScore } from '../score.ts'
 import type { ArmResult } from './arm-result.ts'
-import { formatOf } from './score-format.ts'
-import type { Table } from './table.ts'
+import { formatOf, type Table } from './table.ts'
 
 /** The page lists so many sites of a cell, and so many classes of a site. sites.csv has all. */
 const MOST = { sites: 64, classes: 10 }

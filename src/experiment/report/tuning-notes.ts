@@ -1,7 +1,6 @@
 import { describeCandidate, tuningDoubts } from '../tuning.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
-import { formatOf } from './score-format.ts'
-import type { Table } from './table.ts'
+import { formatOf, type Table } from './table.ts'
 
 /** Every candidate of every arm; none without tuning. */
 export function tuningTables({ arms, metrics }: GroupResult): Table[] {

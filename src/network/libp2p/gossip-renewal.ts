@@ -3,7 +3,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { discard } from '../../core/debug-log.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { withDeadline } from '../../core/time/deadline.ts'
-import { bestConnection } from './best-connection.ts'
+import { bestConnection } from './connections.ts'
 import { IDENTIFY_MS, type MurmurNode } from './node.ts'
 
 /**

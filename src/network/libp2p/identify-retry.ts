@@ -3,7 +3,7 @@ import type { Connection, IdentifyResult } from '@libp2p/interface'
 import { discard } from '../../core/debug-log.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { isRelayed } from './addresses.ts'
-import { bestConnection } from './best-connection.ts'
+import { bestConnection } from './connections.ts'
 import { hasGossipStreams, identifyAgain } from './gossip-renewal.ts'
 import type { MurmurNode } from './node.ts'
 

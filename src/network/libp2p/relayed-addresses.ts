@@ -5,7 +5,7 @@ import { withDeadline } from '../../core/time/deadline.ts'
 import { reachOf } from '../reach.ts'
 import { isHttps } from '../url-address.ts'
 import { isRelayed, isWebSocket } from './addresses.ts'
-import { dialAddress } from './dial-address.ts'
+import { dialAddress } from './connections.ts'
 import type { MurmurNode } from './node.ts'
 
 /** Milliseconds to reach a relay and get a reservation. */

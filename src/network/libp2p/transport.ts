@@ -39,8 +39,7 @@ import {
   portsToBind,
   usableAddresses,
 } from './addresses.ts'
-import { bestConnection } from './best-connection.ts'
-import { dialAddress } from './dial-address.ts'
+import { bestConnection, dialAddress } from './connections.ts'
 import { Discovery } from './discovery.ts'
 import { watchForDuplicates } from './duplicates.ts'
 import { openStream } from './early-stream.ts'

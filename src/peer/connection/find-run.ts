@@ -7,6 +7,7 @@ import { relaysOf } from '../../network/reach.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { addressesOf, type Invitation } from '../../run/access/invitation.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import type { TransferLink } from '../transfer/file-protocol.ts'
 import { fetchRun } from './run-protocol.ts'
 
 export interface FindRunInit {
@@ -52,13 +53,8 @@ export async function findRun(
   }
 }
 
-interface Components {
-  transport: Transport
-  clock: Clock
-}
-
 class RunSearch {
-  readonly #c: Components
+  readonly #c: TransferLink
   readonly #invitation: Invitation
   readonly #signal: AbortSignal
   /** The peer that answered at each address. */
@@ -68,7 +64,7 @@ class RunSearch {
   /** A refusal from a peer that may well be in the run. It explains a failure better than a timeout does. */
   #refusal: unknown
 
-  constructor(components: Components, invitation: Invitation, signal: AbortSignal) {
+  constructor(components: TransferLink, invitation: Invitation, signal: AbortSignal) {
     this.#c = components
     this.#invitation = invitation
     this.#signal = signal

@@ -1,4 +1,4 @@
-import type { RunResult } from '../../core/events/telemetry.ts'
+import type { RunResult, Telemetry } from '../../core/events/telemetry.ts'
 import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
 import { hasSites, trainsTogether } from '../../run/specification/sites.ts'
 import type { SwarmMember } from '../member/swarm-member.ts'
@@ -11,8 +11,27 @@ import type { EarlyEnd } from './early-end.ts'
 import { type OthersComponents, OthersProgress } from './others-progress.ts'
 import { OwnProgress } from './own-progress.ts'
 import { OwnReport } from './own-report.ts'
-import { RunOutcome } from './run-outcome.ts'
 import { openTrackers, type ProgressInit, type Trackers, type TrackersComponents } from './trackers.ts'
+
+/** Holds how the run ended, in this session or before the checkpoint. */
+export class RunOutcome {
+  readonly #telemetry: Telemetry
+  #result: RunResult | undefined
+
+  constructor(telemetry: Telemetry, saved: RunResult | undefined) {
+    this.#telemetry = telemetry
+    this.#result = saved
+  }
+
+  get result(): RunResult | undefined {
+    return this.#result
+  }
+
+  record(result: RunResult): void {
+    this.#result = result
+    this.#telemetry.record({ type: 'result', ...result })
+  }
+}
 
 /**
  * A site's place in its run, as a table of collaborators: its own `plan`, the `roster` of the others, the `history` of

@@ -1,18 +1,13 @@
 import { MurmurError, messageOf } from '../../core/errors.ts'
 import { SLOWEST_LINK } from '../../core/mesh/slowest-link.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { withDeadline } from '../../core/time/deadline.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { blend } from '../../core/vectors/vector.ts'
-import type { PeerId, Transport } from '../../network/transport.ts'
+import type { PeerId } from '../../network/transport.ts'
 import { type FetchedState, fetchState } from './fetch-state.ts'
+import type { TransferLink } from './file-protocol.ts'
 import type { SourceFailure } from './sources.ts'
-
-interface Components {
-  transport: Transport
-  clock: Clock
-}
 
 /** The mean of the parameters of some peers of a running swarm. */
 export interface SwarmMean extends Pick<FetchedState, 'step' | 'tokens' | 'counts'> {
@@ -33,7 +28,7 @@ const PEER_MS = 60_000
  * @throws MurmurError `STATE_UNAVAILABLE` if none of them sent its parameters; the signal's reason
  */
 export async function fetchMean(
-  components: Components,
+  components: TransferLink,
   { run, layout, peers }: { run: string; layout: ParameterLayout; peers: readonly PeerId[] },
   signal: AbortSignal,
 ): Promise<SwarmMean> {

@@ -43,14 +43,14 @@ type RunFile = keyof typeof FILES
 /** The number of bytes sent at a time. */
 const CHUNK = 64 * 1024
 
-interface FileComponents {
+export interface TransferLink {
   transport: Transport
   clock: Clock
 }
 
 /** Sends a file of the run to peers that ask: its size in a message, then its bytes. */
 export async function serveFile(
-  { transport, clock }: FileComponents,
+  { transport, clock }: TransferLink,
   file: RunFile,
   source: Uint8Array | (() => Uint8Array | Promise<Uint8Array>),
 ): Promise<void> {
@@ -68,7 +68,7 @@ export async function serveFile(
  * @throws MurmurError `MESSAGE_INVALID`, `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH`, `CHANNEL_BROKEN`, `TIMED_OUT`
  */
 export async function fetchFile(
-  { transport, clock }: FileComponents,
+  { transport, clock }: TransferLink,
   peer: PeerId,
   file: RunFile,
   signal: AbortSignal,

@@ -2,15 +2,14 @@ import * as z from 'zod'
 import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
-import type { Clock } from '../../core/time/clock.ts'
 import { settledDeadline } from '../../core/time/deadline.ts'
 import { filling, hashLong, type LongVector, release } from '../../core/vectors/long-vector.ts'
 import { type ParameterHost, scratchOf } from '../../core/vectors/parameters.ts'
-import type { PeerId, Transport } from '../../network/transport.ts'
+import type { PeerId } from '../../network/transport.ts'
 import { MOST_SITES, reportSchema } from '../../run/records/report-schema.ts'
 import { downloadProgress } from './download-progress.ts'
 import { type FetchedState, fetchState } from './fetch-state.ts'
-import { fetchFile, serveFile } from './file-protocol.ts'
+import { fetchFile, serveFile, type TransferLink } from './file-protocol.ts'
 import { transferTimeout } from './state-protocol.ts'
 
 // Sites and keepers (`join --no-train`) ask each other for a small JSON file. The parameters travel as they do to a joiner.
@@ -26,19 +25,14 @@ const heldResult = z.object({
 
 type HeldResult = z.output<typeof heldResult>
 
-interface Link {
-  transport: Transport
-  clock: Clock
-}
-
-export function serveJson(link: Link, file: 'result', content: () => HeldResult): Promise<void>
-export function serveJson(link: Link, file: 'layout', content: () => ParameterLayout): Promise<void>
-export function serveJson(link: Link, file: 'result' | 'layout', content: () => object): Promise<void> {
+export function serveJson(link: TransferLink, file: 'result', content: () => HeldResult): Promise<void>
+export function serveJson(link: TransferLink, file: 'layout', content: () => ParameterLayout): Promise<void>
+export function serveJson(link: TransferLink, file: 'result' | 'layout', content: () => object): Promise<void> {
   return serveFile(link, file, () => new TextEncoder().encode(JSON.stringify(content())))
 }
 
 /** Asks a peer for its result, which is empty if it gives no valid answer. */
-export async function askResult(link: Link, peer: PeerId, signal: AbortSignal): Promise<HeldResult> {
+export async function askResult(link: TransferLink, peer: PeerId, signal: AbortSignal): Promise<HeldResult> {
   try {
     return heldResult.parse(JSON.parse(new TextDecoder().decode(await fetchFile(link, peer, 'result', signal))))
   } catch (error) {
@@ -53,7 +47,7 @@ export async function askResult(link: Link, peer: PeerId, signal: AbortSignal): 
  * @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`
  */
 export async function fetchParameters(
-  components: Link & Pick<ParameterHost, 'scratch'> & { layout: ParameterLayout; run: string },
+  components: TransferLink & Pick<ParameterHost, 'scratch'> & { layout: ParameterLayout; run: string },
   { peer, model }: { peer: PeerId; model?: string | undefined },
   signal: AbortSignal,
 ): Promise<FetchedState & { parameters: LongVector }> {

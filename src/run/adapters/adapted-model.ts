@@ -1,6 +1,5 @@
 import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
-import { type Adapter, isSoftPrompt } from '../../compute/models/adapter-kinds.ts'
-import type { SoftPrompt } from '../../compute/models/soft-prompt.ts'
+import { type Adapter, isSoftPrompt, type SoftPrompt } from '../../compute/models/soft-prompt.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { type PeftFolder, peftBase, peftTokens, readPeft } from '../../pretrained/huggingface/read-peft.ts'

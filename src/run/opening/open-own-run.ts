@@ -23,8 +23,7 @@ import { type CompletedRun, completeSpecification, type FounderMachine } from '.
 import { decideOpening, type Opening } from './decide-opening.ts'
 import type { FirstWeights } from './first-weights.ts'
 import { type RoundRequest, readDirectory, type StartRequest } from './read-directory.ts'
-import { openStartingWeights } from './round-weights.ts'
-import { requireNoSharedExpert, withExpertMark } from './shared-experts.ts'
+import { openStartingWeights, requireNoSharedExpert, withExpertMark } from './starting-weights.ts'
 import { writeOpening } from './write-opening.ts'
 
 export interface OwnRunInit extends FounderInit, FounderMachine, RoundRequest, SharingInit, Omit<ModelUse, 'expert'> {
@@ -44,12 +43,13 @@ export interface OwnRun {
   specification: RunSpecification
   directory: RunDirectory
   /** Set if this start is the first to continue an earlier run. */
-  continues: Continuation | undefined
+  continues?: Continuation | undefined
   /** The newest run that continues this one with other settings. */
-  continuedBy: Successor | undefined
-  dataWarning: string | undefined
+  continuedBy?: Successor | undefined
+  /** A warning for the user, if the site's data has changed since it began this run. */
+  dataWarning?: string | undefined
   tokenizerSource: { directory: string }
-  weights: FirstWeights | undefined
+  weights?: FirstWeights | undefined
   router: Uint8Array | undefined
   files: SiteData
 }

@@ -11,7 +11,7 @@ import { absolutePath, type DataRecord, readDataRecord } from '../own-data/data-
 import { dataFiles } from '../specification/data-files.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { FirstWeights } from './first-weights.ts'
-import { beganOtherwise, beganSeries } from './round-weights.ts'
+import { beganOtherwise, beganSeries } from './starting-weights.ts'
 
 // The first step of opening a run: everything that `decideOpening` needs to know of the disk.
 

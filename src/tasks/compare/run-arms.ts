@@ -19,8 +19,7 @@ import { type ComputeOptions, computeInit } from '../options.ts'
 import { ARMS, type Arm, type ArmComparison } from './arm-comparison.ts'
 import { armPath, comparisonIn, openArmRecord, writeArmRecord } from './arm-store.ts'
 import { LEAST_PAIRS } from './comparison.ts'
-import { openFinishedRun } from './finished-run.ts'
-import { hashOfTest, openTestSet } from './test-set.ts'
+import { hashOfTest, openFinishedRun, openTestSet } from './finished-run.ts'
 import { armRecipes, trainArm } from './train-arm.ts'
 
 export interface ArmOptions extends ComputeOptions, Pick<AnswerOptions, 'answers' | 'weights'> {

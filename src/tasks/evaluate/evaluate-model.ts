@@ -17,8 +17,7 @@ import { openSiteStage } from '../models/through-hosts.ts'
 import { type ComputeOptions, computeInit } from '../options.ts'
 import { showTokenising } from '../show-progress.ts'
 import { evaluateExamples } from './evaluate-examples.ts'
-import { evaluateStagedText } from './evaluate-stages.ts'
-import { evaluatePretrained } from './evaluate-text.ts'
+import { evaluatePretrained, evaluateStagedText } from './evaluate-text.ts'
 import { type EvaluationOptions, evaluationData, examplesToEvaluate, heldOutExamples } from './evaluation-data.ts'
 
 export interface EvaluateOptions extends ComputeOptions, EvaluationOptions {

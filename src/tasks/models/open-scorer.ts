@@ -1,13 +1,32 @@
+import { Decoder } from '../../compute/decoder/decoder.ts'
 import { networkOf } from '../../compute/decoder/network.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
+import { usage } from '../../core/errors.ts'
+import { threadShare } from '../../core/machine/machine-share.ts'
 import { isStaged } from '../../pretrained/blocks/staged-model.ts'
+import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { type GeneratorInit, generatorOf } from '../../pretrained/open-model.ts'
 import { type AnyModel, isStreamed } from '../../pretrained/streamed-model.ts'
 import { openPytorch } from '../../pretrained/transformers/open-pytorch.ts'
 import type { TaskContext } from '../context.ts'
 import type { BorrowOptions } from '../options.ts'
 import { showFetching } from '../show-progress.ts'
+
+/**
+ * Opens a model for measuring its loss.
+ * @param context the longest sequence, in tokens
+ * @throws MurmurError `USAGE` for a model that the decoder cannot compute
+ */
+export async function openDecoder(
+  { settings, model, memory }: LanguageModel,
+  context: number,
+  threads?: number,
+): Promise<Decoder> {
+  const network = networkOf(settings, model.vocabulary)
+  if (network) return await Decoder.open({ network, memory, context, threads: threads ?? (await threadShare()) })
+  throw usage('Cannot evaluate this model: its head size must be a multiple of 8, or of 16 for a llama')
+}
 
 export type ScorerOptions = Pick<GeneratorInit, 'backend' | 'threads' | 'strict' | 'weights'> & BorrowOptions
 

@@ -5,9 +5,8 @@ import { tokenTime } from '../../compute/decoder/token-time.ts'
 import { BlockRow } from '../../compute/lending/block-row.ts'
 import { usage } from '../../core/errors.ts'
 import { freeMemory, obtainableMemory } from '../../core/machine/free-memory.ts'
-import type { PiecesInit } from '../../pretrained/blocks/block-pieces.ts'
 import { describeDivisible } from '../../pretrained/blocks/divisible-model.ts'
-import { decoderPieces } from '../../pretrained/blocks/model-pieces.ts'
+import { decoderPieces, type PiecesInit } from '../../pretrained/blocks/model-pieces.ts'
 import {
   type Family,
   familyFolder,

@@ -14,8 +14,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 import { TUNING_BATCH } from '../../run/specification/stage-defaults.ts'
 import { stageSettings } from '../../run/specification/stage-settings.ts'
 import type { TaskContext } from '../context.ts'
-import { type DescribedPeers, plannedLinks } from './described-peers.ts'
-import type { FoundSwarm } from './find-swarm.ts'
+import { type DescribedPeers, type FoundSwarm, plannedLinks } from './described-peers.ts'
 
 /** The steps and the width of the simulated pipeline. Narrow activations make the simulation fast. */
 const SIMULATED = { steps: 4, width: 64 }

@@ -6,9 +6,8 @@ import { planGguf } from '../../pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { heldOutText } from '../../run/model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
-import { openDecoder } from '../models/open-decoder.ts'
-import type { AwareTraining } from './aware-training.ts'
-import type { TrainingPlanInit } from './plan-training.ts'
+import { openDecoder } from '../models/open-scorer.ts'
+import type { AwareTraining, TrainingPlanInit } from './aware-training.ts'
 import type { TrainInPlaceInit } from './retrain-model.ts'
 
 interface QuantizeInit extends TrainingPlanInit, Omit<TrainInPlaceInit, 'directory' | 'onProgress'> {

@@ -1,9 +1,19 @@
 import { copyBytes } from '../../../core/bytes/copy-bytes.ts'
 import { rawBytes } from '../../../core/bytes/raw-bytes.ts'
-import { type ConstantData, type Graph, graphInputs, isGiven, owner, sizeOf, type Value } from '../graph.ts'
+import {
+  allElements,
+  arrayOf,
+  type ConstantData,
+  type Graph,
+  graphInputs,
+  isGiven,
+  owner,
+  sizeOf,
+  type Value,
+  zerosOf,
+} from '../graph.ts'
 import { requireSize } from '../host-tensor.ts'
 import { type Bindings, type Elements, requireInputs } from '../session.ts'
-import { allElements, arrayOf, zerosOf } from '../typed-array.ts'
 import type { MemoryPlan } from './memory-plan.ts'
 
 /**

@@ -1,6 +1,15 @@
 import { rawBytes } from '../../../core/bytes/raw-bytes.ts'
-import { type ConstantData, type DataType, type Graph, graphInputs, type Node, sizeOf, type Value } from '../graph.ts'
-import { allElements, typedArray } from '../typed-array.ts'
+import {
+  allElements,
+  type ConstantData,
+  type DataType,
+  type Graph,
+  graphInputs,
+  type Node,
+  sizeOf,
+  typedArray,
+  type Value,
+} from '../graph.ts'
 import { encodeMessage } from './encode-message.ts'
 import { type Lowered, lower, type TypedList } from './lower.ts'
 import { attributeType, elementType, INTERMEDIATE_REPRESENTATION, OPERATOR_SET } from './schema.ts'

@@ -7,11 +7,10 @@ import type { Ticket } from '../../../network/access/ticket.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { AuditLogComponents } from '../../../run/audit/audit-log.ts'
-import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import type { Continuation, Successor } from '../../../run/checkpoint/successor.ts'
 import type { TokenizerSource } from '../../../run/model/run-tokenizer.ts'
 import type { TrainerMachine, TrainerRole } from '../../../run/model/trainer-settings.ts'
-import type { FirstWeights } from '../../../run/opening/first-weights.ts'
+import type { OwnRun } from '../../../run/opening/open-own-run.ts'
 import type { RecordSink } from '../../../run/records/recorder.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { ExternalTrainer } from '../../external/external-trainer.ts'
@@ -24,8 +23,8 @@ import type { TransferAudit } from '../../training/recording/transfer-audit.ts'
 /** A peer's role in a run, as it is worked out before the peer starts. */
 export interface RunRole
   extends Omit<TrainerRole, 'tokenizer' | 'models' | 'partition'>,
-    Pick<SwarmMemberInit, 'keeps' | 'averager'> {
-  directory: RunDirectory
+    Pick<SwarmMemberInit, 'keeps' | 'averager'>,
+    Pick<OwnRun, 'directory' | 'weights' | 'dataWarning' | 'continues' | 'continuedBy'> {
   /** The partition of the data to train on. @default the one that the fewest peers train on */
   partition?: number | undefined
   /** The peer's transport, already started. */
@@ -40,13 +39,6 @@ export interface RunRole
   invitedAt?: string
   /** Further addresses that lead to the swarm. They go into this peer's invitations. */
   introducers?: readonly string[]
-  weights?: FirstWeights
-  /** A warning for the user, if the site's data has changed since it began this run. */
-  dataWarning?: string | undefined
-  /** The earlier run that this one continues. Set only at the first start after the change. */
-  continues?: Continuation
-  /** The newest run that continues this one with other settings. */
-  continuedBy?: Successor
   /** Whether the peer has no network, so that no other can reach it. */
   alone?: boolean
   /** Whether the peer expects others to be there already. */

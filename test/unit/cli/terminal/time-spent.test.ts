@@ -1,5 +1,5 @@
 import test from 'ava'
-import { TimeSpent } from '../../../../src/cli/terminal/time-spent.ts'
+import { TimeSpent } from '../../../../src/cli/results/summary-texts.ts'
 import type { Recorded } from '../../../../src/core/events/telemetry.ts'
 
 test("the summary's shares count the start and the ending", t => {

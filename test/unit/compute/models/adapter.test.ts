@@ -1,7 +1,7 @@
 import test from 'ava'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
 import { adapterModel } from '../../../../src/compute/models/adapter.ts'
-import { adapterChanges, addChanges } from '../../../../src/compute/models/adapter-changes.ts'
+import { adapterChanges } from '../../../../src/compute/models/adapter-changes.ts'
 import type { Model, SequenceModel } from '../../../../src/compute/models/model.ts'
 import type { ModelMemory } from '../../../../src/compute/models/model-memory.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
@@ -10,6 +10,7 @@ import { isErrorCode } from '../../../../src/core/errors.ts'
 import { random } from '../../../../src/core/math/random.ts'
 import { layoutModel } from '../../../../src/core/model/shard-layout.ts'
 import { sharedFloats } from '../../../../src/core/vectors/parameters.ts'
+import { addChanges } from '../../../support/add-changes.ts'
 import { relativeError } from '../../../support/relative-error.ts'
 
 // tfjs has one active backend for the process: these tests must not overlap.

@@ -1,7 +1,7 @@
 import test from 'ava'
-import { peerTable } from '../../../../src/cli/terminal/peer-table.ts'
 import { renderPeer } from '../../../../src/cli/terminal/render-peer.ts'
 import { renderPlain } from '../../../../src/cli/terminal/render-plain.ts'
+import { peerTable } from '../../../../src/cli/terminal/render-swarm.ts'
 import type { SiteDelivery } from '../../../../src/core/events/delivery.ts'
 import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
 import { systemClock } from '../../../../src/core/time/clock.ts'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { peerTable } from '../../../../src/cli/terminal/peer-table.ts'
+import { peerTable } from '../../../../src/cli/terminal/render-swarm.ts'
 import type { TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
 import { systemClock } from '../../../../src/core/time/clock.ts'
 import { peerFacts } from '../../../../src/dashboard/page/facts.ts'

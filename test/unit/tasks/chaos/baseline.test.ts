@@ -2,8 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
-import { readBaseline, writeBaseline } from '../../../../src/tasks/chaos/baseline.ts'
-import { lossGap } from '../../../../src/tasks/chaos/loss-curve.ts'
+import { lossGap, readBaseline, writeBaseline } from '../../../../src/tasks/chaos/baseline.ts'
 
 const curve = [
   { tokens: 100, loss: 4 },

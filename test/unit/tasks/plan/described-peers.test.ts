@@ -1,7 +1,6 @@
 import test from 'ava'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
-import { plannedLinks, plannedPeers } from '../../../../src/tasks/plan/described-peers.ts'
-import type { FoundPeer } from '../../../../src/tasks/plan/find-swarm.ts'
+import { type FoundPeer, plannedLinks, plannedPeers } from '../../../../src/tasks/plan/described-peers.ts'
 
 const model = { kind: 'gpt' as const, layers: 2, width: 32, heads: 2, context: 50, vocabulary: 256 }
 const times = {

@@ -4,7 +4,7 @@ import type { ReportedSite, Score } from '../../../../../src/core/events/run-rep
 import { decodeLayout } from '../../../../../src/peer/ending/keeping/kept-layout.ts'
 import { verdictOf } from '../../../../../src/peer/ending/verdict.ts'
 import { siteReport } from '../../../../../src/peer/member/site-report.ts'
-import { EarlyStopping } from '../../../../../src/peer/progress/early-stopping.ts'
+import { EarlyStopping } from '../../../../../src/peer/progress/early-end.ts'
 import { mergeReports, reportEvent } from '../../../../../src/peer/training/report/build-report.ts'
 import { KnownRows } from '../../../../../src/peer/training/report/known-rows.ts'
 import { hashOfModel, type JudgeAnswers, Scorecard } from '../../../../../src/peer/training/report/scorecard.ts'

@@ -2,7 +2,10 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isLocked } from '../../core/files/file-lock.ts'
 import type { Announcer } from '../../peer/rounds/announcer.ts'
-import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { readEnrolment } from '../../peer/rounds/enrolment.ts'
+import { hasLeft } from '../../peer/sites/departure.ts'
+import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { runId } from '../../run/specification/run-id.ts'
 import type { TaskContext } from '../context.ts'
 
 /**
@@ -24,4 +27,16 @@ export async function askSites(
   if (!enrolment?.key) return undefined
   const { visitSites } = await import('../../peer/rounds/organize.ts')
   return await visitSites({ paths, enrolment, hearMs }, resources, signal)
+}
+
+/**
+ * Returns what `murmur status` says after `murmur leave`. It is undefined if the site has not left, or has since joined
+ * another run.
+ */
+export async function departureText(directory: string): Promise<string | undefined> {
+  const paths = runPaths(directory)
+  const enrolment = await readEnrolment(paths)
+  const run = await readRunSpecification(paths)
+  if (enrolment && hasLeft(directory, enrolment.group)) return 'This site has left all rounds for good.'
+  return run && hasLeft(directory, runId(run)) ? 'This site has left the run for good.' : undefined
 }

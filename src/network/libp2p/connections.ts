@@ -1,6 +1,13 @@
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { isPlainTcp } from './addresses.ts'
 import type { MurmurNode } from './node.ts'
+
+/** The fastest open one of a peer's connections: TCP, which has lanes, then any other direct one, then a relayed one. */
+export function bestConnection(connections: readonly Connection[]): Connection | undefined {
+  const open = connections.filter(({ status }) => status === 'open')
+  return open.find(({ remoteAddr }) => isPlainTcp(remoteAddr)) ?? open.find(({ direct }) => direct) ?? open[0]
+}
 
 /**
  * Dials an address, and once more if the connection closes meanwhile. A relay may be dialled by its URL and by its peer
