@@ -8,13 +8,13 @@ export type Classified = Partial<Record<CategoryName, string>>
 
 /** By the file below src/ that declares them. A field that only holds others counts as `protocol`. */
 export const FIELDS: Record<string, Classified> = {
-  'compute/data/tokenizer-json': {
+  'compute/data/tokenizers/tokenizer-json': {
     setup: `normalizer pre_tokenizer type add_prefix_space use_regex post_processor decoder model vocab merges
       dropout continuing_subword_prefix unk_token byte_fallback ignore_merges added_tokens id content
       special normalized lstrip rstrip single_word`,
   },
-  'core/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest isInexact' },
-  'core/model-version': {
+  'core/events/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest isInexact' },
+  'core/model/model-version': {
     protocol: 'rollbacks position sites sites.steps sites.gap from to steps done work',
     decisions: 'reason sites.isLeftBehind',
   },

@@ -93,7 +93,7 @@ async function openModel(
 }
 
 /** Refuses the options that would have no effect without `--larger` or `--share`. @throws MurmurError `USAGE` */
-export function requireNeededOptions(options: ServeOptions): void {
+function requireNeededOptions(options: ServeOptions): void {
   if (!options.larger) requireNoEscalation(options)
   if (!options.larger && !options.share) requireNoPeers(options)
 }

@@ -24,7 +24,7 @@ const HALF = { alpha: { float: 0.5 }, transB: 1 }
  * Adds each sequence's own LoRA adapter to a model's weights, so that sequences with different adapters can be computed
  * in one batch.
  */
-export class AdaptedWeights implements GraphWeights {
+class AdaptedWeights implements GraphWeights {
   readonly roundsAlike: boolean
   readonly #weights: GraphWeights
   readonly #adapters: AdapterMemory

@@ -22,7 +22,7 @@ import type { SiteExpert } from './site-expert.ts'
  * Quantization-aware training. The graph reads a rounded copy of the parameters, and its gradient updates the float32 ones: the
  * straight-through estimator (Bengio et al. 2013, arXiv:1308.3432). Optimizers, checkpoints and exchanges never see the copy.
  */
-export async function quantizedGraph(
+async function quantizedGraph(
   model: Model,
   weights: WeightFormat,
   memory: TrainingMemory,

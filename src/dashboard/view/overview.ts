@@ -9,7 +9,7 @@ import { distributionsOf, type Sample } from './distributions.ts'
 type Partners = ReadonlyMap<string, readonly string[]>
 
 /** Maps each of these peers to the others among them with which it has exchanged. */
-export function partnersOf({ edges }: Swarm, peers: readonly PeerState[]): Partners {
+function partnersOf({ edges }: Swarm, peers: readonly PeerState[]): Partners {
   const partners = new Map<string, string[]>(peers.map(({ id }) => [id, []]))
   for (const edge of edges.values()) {
     const [ofA, ofB] = [partners.get(edge.a), partners.get(edge.b)]
@@ -21,7 +21,7 @@ export function partnersOf({ edges }: Swarm, peers: readonly PeerState[]): Partn
 }
 
 /** Describes the graph of exchanges in a sentence. Only the records of all peers can show that it is split. */
-export function topologyText(partners: Partners, peers: readonly PeerState[]): string {
+function topologyText(partners: Partners, peers: readonly PeerState[]): string {
   const linked = [...partners.values()].filter(({ length }) => length > 0)
   const count = linked.reduce((sum, { length }) => sum + length, 0) / 2
   if (count === 0) return 'No exchange between two peers seen.'

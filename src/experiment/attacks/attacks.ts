@@ -5,7 +5,7 @@ import type { CreateAttack } from './attack.ts'
 import { idle } from './disguise.ts'
 
 /** Claims the parameters with the opposite sign. */
-export const signFlip: CreateAttack = () => ({
+const signFlip: CreateAttack = () => ({
   claim: values => {
     for (let i = 0; i < values.length; i++) values[i] = -values[i]!
   },

@@ -34,7 +34,7 @@ import { lossUnit, onSet, type ReportSpecification, VIRTUAL } from './report-spe
 const FLOOR = CONSENSUS / 1000
 
 /** Remaining share of the consensus distance after each round, on a logarithmic axis. Undefined if there is nothing to draw. */
-export function mixingFigure({ arms }: GroupResult): LineChart | undefined {
+function mixingFigure({ arms }: GroupResult): LineChart | undefined {
   const lines = arms.flatMap(({ name: label, index, complete }) => {
     const curves = [...complete.values()].map(cell =>
       curveOf(

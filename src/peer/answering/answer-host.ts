@@ -23,7 +23,7 @@ import {
 } from './question.ts'
 
 /** Yields the source's items, and `undefined` whenever none has come for `ms`, so that a sender can show life. */
-export async function* withSignsOfLife<T>(
+async function* withSignsOfLife<T>(
   source: AsyncIterable<T>,
   clock: Pick<Clock, 'sleep'>,
   ms: number,

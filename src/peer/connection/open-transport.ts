@@ -26,7 +26,7 @@ import { memberTransport } from './member-transport.ts'
 const fileOf = ({ root }: RunPaths): string => join(root, 'addresses.txt')
 
 /** Returns the listen addresses with each port 0 replaced by the directory's former port, if that is free. */
-export async function withFormerPorts(listen: readonly string[], paths: RunPaths): Promise<string[]> {
+async function withFormerPorts(listen: readonly string[], paths: RunPaths): Promise<string[]> {
   // If nothing can be read, any port will do.
   const text = await readFile(fileOf(paths), 'utf8')
     .catch(() => addressesOfInvitations(paths))
@@ -43,7 +43,7 @@ export async function withFormerPorts(listen: readonly string[], paths: RunPaths
 }
 
 /** Stores the peer's addresses, so that its next start can listen on the same ports. Never rejects. */
-export async function storePorts(paths: RunPaths, addresses: readonly string[]): Promise<void> {
+async function storePorts(paths: RunPaths, addresses: readonly string[]): Promise<void> {
   await writeFile(
     fileOf(paths),
     addresses.map(address => `${address}\n`),

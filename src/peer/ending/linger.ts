@@ -23,7 +23,7 @@ interface SwarmWait extends Pick<RunProgress, 'roster' | 'reports' | 'pacer' | '
  * In a large swarm, a site waits only for its own neighbours. Call this when they are done: it waits until that holds at all sites, so
  * that they begin the final mean together. Each site is done within one hop more than the least of its neighbours (Szymanski et al. 1985).
  */
-export async function awaitSwarm(
+async function awaitSwarm(
   { clock, roster, reports, pacer, ownReport, hasAdvanced }: SwarmWait,
   signal: AbortSignal,
 ): Promise<void> {

@@ -14,7 +14,7 @@ import { OwnReport } from './own-report.ts'
 import { openTrackers, type ProgressInit, type Trackers, type TrackersComponents } from './trackers.ts'
 
 /** Holds how the run ended, in this session or before the checkpoint. */
-export class RunOutcome {
+class RunOutcome {
   readonly #telemetry: Telemetry
   #result: RunResult | undefined
 

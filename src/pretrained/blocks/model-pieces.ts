@@ -49,7 +49,7 @@ export async function* blockPieces(
  * Returns a group's float memory if the next group can reuse it, which it can once quantizing has copied the weights.
  * New memory would cost page faults and a garbage collection.
  */
-export const spareOf = ({ parameters }: ModelMemory, { weights }: PiecesInit): SharedArrayBuffer | undefined =>
+const spareOf = ({ parameters }: ModelMemory, { weights }: PiecesInit): SharedArrayBuffer | undefined =>
   weights === 'float32' ? undefined : parameters.buffer
 
 /** Reads what the decoder needs beside the blocks: the embedding, the last norm and the head. */

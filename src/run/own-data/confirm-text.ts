@@ -28,7 +28,7 @@ export interface TextStart {
  * @returns what remains to be asked at a later start, because this one trains nothing
  * @throws MurmurError `ANSWER_NEEDED`, `CORPUS_MISSING`, `DATA_INVALID`
  */
-export async function confirmText(
+async function confirmText(
   { checkpoints, specification: file }: RunPaths,
   specification: RunSpecification,
   [record, own]: [before: DataRecord | undefined, now: SiteData],

@@ -19,7 +19,7 @@ const PORT = 4001
 const PROXY_PORT = 20_000
 
 /** Packets that one process sends to another come from its address to the other's proxy, or from its own proxy to the other's address. */
-export const RULES = `
+const RULES = `
 table inet chaos {
   set sent { type ipv4_addr . inet_service; }
   set answered { type ipv4_addr . inet_service; }

@@ -50,7 +50,7 @@ const RELATIVE_RATE = { int4: 5e-4, int8: 5e-4 / 16 }
  * @param teacher the GGUF file of the float32 model
  * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`, `SPECIFICATION_INVALID`
  */
-export async function planTraining(
+async function planTraining(
   model: OpenedLanguageModel,
   teacher: string,
   init: TrainingPlanInit,

@@ -14,7 +14,7 @@ import { withImports } from './script-imports.ts'
 import { addTextRoutes, type TextFile } from './text-routes.ts'
 
 /** Lists the code that a page still has to load when its button is pressed. */
-export async function trainingFiles(packed: ReadonlyMap<string, PackedFile>, backend: Backend): Promise<PackedFile[]> {
+async function trainingFiles(packed: ReadonlyMap<string, PackedFile>, backend: Backend): Promise<PackedFile[]> {
   // The trainer loads the scripts that it shares with the peer again, where the browser caches nothing.
   const trainer = await withImports('/trainer.js', packed, 'static')
   // Samples are written on the processor, whatever trains.

@@ -15,7 +15,7 @@ const RUNS = /[ -~]?(?:[^ -~]+[ -~]?)+|[ -~]/g
  * @param charsmap the table in base64: the length of a double-array trie (darts-clone), the trie, and the replacements,
  * each ended by a zero
  */
-export function precompiled(charsmap: string): (text: string) => string {
+function precompiled(charsmap: string): (text: string) => string {
   const table = Uint8Array.from(atob(charsmap), character => character.charCodeAt(0))
   const trie = new Uint32Array(table.buffer, 4, new DataView(table.buffer).getUint32(0, true) / 4)
   const replacements = table.subarray(4 + trie.byteLength)

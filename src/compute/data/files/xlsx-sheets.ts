@@ -8,7 +8,7 @@ import type { Corpus } from '../documents/corpus.ts'
 import { invalidData } from './invalid-data.ts'
 
 /** Rewrites what the converter misreads in a workbook as Western Excel spells it. Check the unpacked size first. */
-export async function respelled(bytes: Uint8Array): Promise<ArrayBuffer> {
+async function respelled(bytes: Uint8Array): Promise<ArrayBuffer> {
   const zip = new ZipArchive(new Uint8Array(bytes).buffer)
   for (const name of zip.files.filter(each => /(workbook|styles|worksheets\/[^/]+)\.xml$/i.test(each))) {
     const xml = (await zip.readText(name))!

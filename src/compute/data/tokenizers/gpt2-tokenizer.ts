@@ -19,7 +19,7 @@ interface Piece extends Queued {
  * @param word a string with a character for each byte
  * @param ranks the ranks of all pieces, spelled in the same way; each single byte has one
  */
-export function mergeBytes(word: string, ranks: ReadonlyMap<string, number>): number[] {
+function mergeBytes(word: string, ranks: ReadonlyMap<string, number>): number[] {
   const queue = new PriorityQueue<Piece>()
   const enqueue = (piece: Piece) => {
     queue.remove(piece)

@@ -42,7 +42,7 @@ interface PartitionRole {
  * Returns the partition of the data that this session trains on: that of the last session, unless the swarm needs
  * another more. It stays claimed until `resources` are disposed of.
  */
-export async function claimPartition(
+async function claimPartition(
   { specification, directory, partition, part, quorum = 1, ...components }: PartitionRole,
   resources: AsyncDisposableStack,
   signal: AbortSignal,
