@@ -1,6 +1,5 @@
 import { existsSync, globSync } from 'node:fs'
 import { readdir, readFile, writeFile } from 'node:fs/promises'
-import { hostname } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
@@ -261,8 +260,3 @@ export async function openDirectory(path: string, resources: AsyncDisposableStac
   resources.defer(() => directory.close())
   return directory
 }
-
-/**
- * Appends the host's name to a default directory. When one command runs on many nodes, they often share a file system.
- */
-export const directoryOfHost = (directory: string): string => `${directory}-${hostname()}`

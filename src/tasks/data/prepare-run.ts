@@ -8,12 +8,7 @@ import { checkOwnData } from '../../peer/starting/joining/own-files.ts'
 import { describePeft, peftBase } from '../../pretrained/huggingface/read-peft.ts'
 import { openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { completeReplacement } from '../../run/checkpoint/replace-run.ts'
-import {
-  directoryOfHost,
-  isInRunDirectory,
-  readRunSpecification,
-  runPaths,
-} from '../../run/checkpoint/run-directory.ts'
+import { isInRunDirectory, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { currentRound, readRound } from '../../run/checkpoint/stored-rounds.ts'
 import { changesOf } from '../../run/checkpoint/successor.ts'
 import type { RunOrigin } from '../../run/model-files/own-models.ts'
@@ -33,6 +28,7 @@ import { parseSpecification } from '../../run/specification/parse.ts'
 import { withRequest } from '../../run/specification/request.ts'
 import { isSettled, type RunSpecification } from '../../run/specification/schema.ts'
 import type { TaskContext } from '../context.ts'
+import { directoryOfHost } from '../latest-directory.ts'
 import { fetchModels, modelPath } from '../models/fetch-models.ts'
 import { type ComputeOptions, type RedactionOptions, type RunSettings, redactionOf } from '../options.ts'
 import { showTokenising } from '../show-progress.ts'
