@@ -216,12 +216,12 @@ export class RestorePoints implements SiteService {
 
   /**
    * Returns the accuracy, if it is meaningful. Guessing the next token of free text says little, so only the accuracy
-   * of classes and short answers counts. Against the starting model any accuracy does: random weights may have a lower
-   * loss than a model that overfits, and are of no use.
+   * of classes and short answers counts. Against a first run's starting model any accuracy does: random weights may have
+   * a lower loss than a model that overfits, and are of no use.
    */
   #accuracyOf(evaluation: Evaluation | undefined, isStart = false): number | undefined {
     const { scoresAnswers, hasLongAnswers } = this.#c.trainer.description
-    const counts = isStart || (scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run))
+    const counts = (isStart && !this.#run.parent) || (scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run))
     return counts && Number.isFinite(evaluation?.metrics.accuracy) ? evaluation?.metrics.accuracy : undefined
   }
 

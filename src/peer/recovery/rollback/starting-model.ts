@@ -52,7 +52,7 @@ export class StartingModel {
   get #isUntrained(): boolean {
     const { member, plan, trainer, history, firstStep } = this.#c
     // Under a deadline, a late joiner counts its own steps from 0, although the model that it took is trained.
-    if (workIn(history.version) > 0) return false
+    if (firstStep === 0 && workIn(history.version) > 0) return false
     return member.progress.step === firstStep && plan.done < 1 && trainer.paged?.stepsUnasked !== 'already'
   }
 
