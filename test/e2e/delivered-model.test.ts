@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { readAnnouncement } from '../../src/peer/rounds/announcement.ts'
 import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
+import { readRound } from '../../src/run/checkpoint/stored-rounds.ts'
 import { readReport } from '../../src/run/records/report-files.ts'
 import { openModel } from '../../src/serve/open-model.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
@@ -142,4 +143,13 @@ test.serial("the card of a private run's best model has its guarantee, and not i
   t.regex((await murmur('export', run, '--huggingface', folder)).stderr, USING)
   const card = await readFile(join(folder, 'README.md'), 'utf8')
   t.regex(card, /lowest validation loss\. .*Reported by 1 of 1 sites.*epsilon \d+.*No site shared results/s)
+})
+
+test.serial('--round next inherits the settings of the run that has continued its directory', async t => {
+  const { folder, yaml } = await runFolder(t, { ...overfitting(), steps: 4 })
+  const run = join(folder, 'run')
+  await murmur('train', yaml, '-d', run, ...CPU)
+  await murmur('train', yaml, '-d', run, '--steps', '6', ...CPU)
+  t.regex((await murmur('train', '-d', run, '--round', 'next', ...CPU)).stdout, /^6 of 6 steps/)
+  t.is((await readRound(run))!.round, 2)
 })

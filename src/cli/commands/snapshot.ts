@@ -52,7 +52,7 @@ async function snapshot(context: CommandContext, options: SnapshotOptions, place
   const parameters = state.parameters.length
   output.result({ directory, run, step: state.step, parameters, peers, optimizer, bytes }, () =>
     [
-      `Wrote ${directory}, ${formatBytes(bytes)}: ${formatCount(parameters)} parameters of ${peers.length} peers at step ${state.step}, ${optimizer ? 'with' : 'without'} the optimizer's state`,
+      `Wrote ${directory}, ${formatBytes(bytes)}: ${formatCount(parameters)} parameters of ${peers.length} ${peers.length === 1 ? 'peer' : 'peers'} at step ${state.step}, ${optimizer ? 'with' : 'without'} the optimizer's state`,
       `To start a swarm from it: ${commandName()} start ${join(directory, 'run.yaml')} --directory ${directory}${data}`,
     ].join('\n'),
   )

@@ -6,6 +6,7 @@ import type { Fields } from '../../compute/data/files/record-schema.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { checkOwnData } from '../../peer/starting/joining/own-files.ts'
 import { describePeft, peftBase } from '../../pretrained/huggingface/read-peft.ts'
+import { latestDirectory } from '../../run/checkpoint/continued-run.ts'
 import { openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { completeReplacement } from '../../run/checkpoint/replace-run.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -172,7 +173,7 @@ export async function prepareStart(
     loaded.specification = { ...loaded.specification, sites: fixed }
   }
   if (path && path !== given) loaded.specification = await withNamedBase(loaded.specification, path)
-  const directory = placed(loaded.directory)
+  const directory = placed(path === given ? loaded.directory : usual())
   const continued = loaded.specification.base && (await baseOfWeights(options.weights))
   const origin = { path, overrides, directory, continued }
   const { identified, files } = await prepareRun(context, loaded.specification, origin, {
@@ -216,8 +217,9 @@ async function withNamedBase(run: RunSpecification, inherited: string): Promise<
  * Returns the path of the run.yaml that `--round next` inherits: that of an unfinished round which it resumes, or else
  * that of the directory's current model.
  */
-async function inheritedSettings(directory: string, { trial }: StartOptions): Promise<string | undefined> {
-  await completeReplacement(directory)
+async function inheritedSettings(named: string, { trial }: StartOptions): Promise<string | undefined> {
+  await completeReplacement(named)
+  const directory = await latestDirectory(named)
   const present = await readRound(directory)
   const resumes =
     present?.checkpoint && !present.model && Boolean(present.specification.origin?.trial) === Boolean(trial)
