@@ -5,7 +5,7 @@
  */
 import { parseArgs } from 'node:util'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { adaptedLayers } from '../../src/compute/models/adapter.ts'
 import { type AdapterChanges, adapterChanges } from '../../src/compute/models/adapter-changes.ts'
 import { median } from '../../src/core/math/median.ts'

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util'
 import { CachedGenerator } from '../../src/compute/decoder/cached-generator.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { PairedPasses } from '../../src/compute/decoder/paired-passes.ts'
 import type { WeightFormat } from '../../src/compute/decoder/weight-format.ts'
 import { median } from '../../src/core/math/median.ts'

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { withProbability } from '../../src/compute/generate/probabilities.ts'
 import { median } from '../../src/core/math/median.ts'
 import { openLanguageModel } from '../../src/run/model/open-language-model.ts'

@@ -6,7 +6,7 @@
  */
 import { CachedGenerator } from '../../src/compute/decoder/cached-generator.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { median } from '../../src/core/math/median.ts'
 import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 

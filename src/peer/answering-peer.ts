@@ -64,9 +64,8 @@ export async function openAnsweringPeer(
   const directory = await openRunDirectory(init.directory)
   resources.defer(() => directory.close())
   const { paths } = directory
-  if (existsSync(paths.specification)) {
+  if (existsSync(paths.specification))
     throw usage(`${paths.root} holds a training run: pass another --directory for serving`)
-  }
   const { mesh, ticket, ticketOf } = await ownMesh(init.invitations, paths)
   const bootstrap = [...init.network.bootstrap, ...init.invitations.flatMap(introducersOf)]
   let telemetry = silentTelemetry

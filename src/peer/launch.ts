@@ -2,7 +2,7 @@ import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { shippedText } from '../compute/data/paths/placeholders.ts'
-import { isErrorCode, MurmurError } from '../core/errors.ts'
+import { isErrorCode, MurmurError, usage } from '../core/errors.ts'
 import { registerPeer, threadShare } from '../core/machine/machine-share.ts'
 import { systemClock } from '../core/time/clock.ts'
 import { noAveraging } from '../exchange/algorithms/no-averaging.ts'
@@ -248,7 +248,10 @@ async function passAnnouncements(
  */
 export async function createRun(
   given: RunSpecification,
-  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate' | 'shareModel' | 'external'>,
+  init: Pick<
+    StartInit,
+    'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate' | 'shareModel' | 'external'
+  >,
   signal: AbortSignal,
 ): Promise<string> {
   await using resources = new AsyncDisposableStack()
@@ -256,7 +259,14 @@ export async function createRun(
   const { directory } = await openOwnRun(
     given,
     // Nothing is sent yet. The run is checked for a site's expert when it starts.
-    { ...init, loop: loopModelOf(init), mayLackData: true, isUnique: init.runKey === undefined, audience: 'home', sharedWith: 'invited' },
+    {
+      ...init,
+      loop: loopModelOf(init),
+      mayLackData: true,
+      isUnique: init.runKey === undefined,
+      audience: 'home',
+      sharedWith: 'invited',
+    },
     resources,
     signal,
   )
@@ -270,11 +280,7 @@ export async function createRun(
  * `MODEL_MISMATCH`, `STATE_UNAVAILABLE`; see `startPeer`
  */
 export async function joinPeer(invitation: Invitation, init: JoinInit, signal: AbortSignal): Promise<void> {
-  if (isStanding(invitation))
-    throw new MurmurError({
-      code: 'USAGE',
-      message: 'This invitation is for all rounds: enrol with `murmur join --stay`',
-    })
+  if (isStanding(invitation)) throw usage('This invitation is for all rounds: enrol with `murmur join --stay`')
   await using resources = new AsyncDisposableStack()
   const path = await joinerDirectory(init.directory, invitation.run, () => previewRun(invitation, init, signal))
   await completeReplacement(path)

@@ -3,7 +3,7 @@ import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { trainingBytes } from '../compute/trainer/memory-limit.ts'
 import type { PeerTrainer } from '../compute/trainer/trainer.ts'
 import { requireCombinable } from '../core/combinations/conflicts.ts'
-import { MurmurError } from '../core/errors.ts'
+import { usage } from '../core/errors.ts'
 import { type Recorded, type RunResult, type Telemetry, warn } from '../core/events/telemetry.ts'
 import { memoryLimit } from '../core/machine/free-memory.ts'
 import { processorTime } from '../core/machine/processor-time.ts'
@@ -40,7 +40,7 @@ import { isBeginning } from './progress/start-rule.ts'
 import { hasDeparted, readMetSites } from './rounds/enrolled-sites.ts'
 import { adviseForm } from './shards/placement/advise-form.ts'
 import { ExpertAssignments } from './shards/placement/assign-experts.ts'
-import { refuseIfLeft, whenLeft } from './sites/departure.ts'
+import { refuseIfLeft, whenLeft } from './sites/left-file.ts'
 import { serveJoiners } from './starting/joining/serve-joiners.ts'
 import { warnOfUntrainedExpert } from './starting/setup/first-expert.ts'
 import { type RunPeerInit, type RunRole, siteName } from './starting/setup/run-role.ts'
@@ -119,12 +119,11 @@ async function checkSite(peer: RunRole, init: RunPeerInit) {
   refuseIfLeft(directory.paths.root, run)
   const name = siteName(init)
   const privacyState = await openPrivacy(directory.paths, init.privacy)
-  if (privacyState && init.external)
-    throw new MurmurError({ code: 'USAGE', message: 'Differential privacy needs the built-in trainer' })
+  if (privacyState && init.external) throw usage('Differential privacy needs the built-in trainer')
   if (init.cpuShare) requireCombinable({ ...runFeatures(specification), cpuShare: true })
   const limits = await openLimits(init)
   if (init.external && (limits.pauseReason || limits.throttle || init.watts))
-    throw new MurmurError({ code: 'USAGE', message: 'Limits and energy estimates need the built-in trainer' })
+    throw usage('Limits and energy estimates need the built-in trainer')
   const reportStore = await openReportStore(directory.paths.root, run)
   return { peer, init, run, name, privacyState, limits, reportStore }
 }

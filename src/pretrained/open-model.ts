@@ -1,6 +1,7 @@
 import { type DecoderInit, reservedTokens } from '../compute/decoder/decoder.ts'
 import { placeWeights } from '../compute/decoder/file-weights.ts'
-import { defaultContext, type Network, networkOf, weightBytes } from '../compute/decoder/network.ts'
+import { defaultContext, type Network, weightBytes } from '../compute/decoder/network.ts'
+import { networkOf } from '../compute/decoder/network-of.ts'
 import { type OpenGeneratorInit, openGenerator, requireContext } from '../compute/decoder/open-generator.ts'
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import { WorkerGenerator } from '../compute/decoder/worker-generator.ts'

@@ -3,6 +3,8 @@ import prettyBytes from 'pretty-bytes'
 import prettyMilliseconds from 'pretty-ms'
 import { count, score } from '../browser/format.ts'
 import type { TokenizerConfig } from '../compute/data/tokenizers/open-tokenizer.ts'
+import type { DataUnit } from '../core/events/data-unit.ts'
+import type { Cost } from '../core/events/telemetry.ts'
 import { metricTitle } from '../dashboard/page/figures.ts'
 
 export function formatBytes(bytes: number): string {
@@ -69,4 +71,25 @@ function localDateAndClock(time: number): [date: string, clock: string] {
  */
 export function printable(text: string): string {
   return stripVTControlCharacters(text).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, ' ')
+}
+
+/**
+ * Formats a cost, such as "per token: 0.120 ms of CPU, 78.1 bytes sent, 0.00360 J (rapl)". A peer without tokens of its
+ * own, such as the host of a later pipeline stage, gets totals instead.
+ */
+export function costText(
+  { cpuSeconds, cpuSecondsPerToken, bytesPerToken, energy }: Cost,
+  unit: DataUnit = 'token',
+): string {
+  const [cpu, joules] =
+    cpuSecondsPerToken === null
+      ? [`in total: ${formatRough(cpuSeconds)} s`, energy?.joules]
+      : [`per ${unit}: ${formatRough(1000 * cpuSecondsPerToken)} ms`, energy?.joulesPerToken]
+  return [
+    `${cpu} of CPU`,
+    bytesPerToken && `${formatRough(bytesPerToken)} bytes sent`,
+    joules && `${formatRough(joules)} J (${energy?.sources.join(', ')})`,
+  ]
+    .filter(Boolean)
+    .join(', ')
 }

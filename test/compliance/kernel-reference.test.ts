@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs'
 import * as kernelNames from '@tensorflow/tfjs-core/dist/kernel_names.js'
 import test from 'ava'
-import { kernelTable } from '../../src/compute/engine/kernels/table.ts'
-import { untracedKernels } from '../../src/compute/engine/kernels/untraced.ts'
+import { kernelTable, untracedKernels } from '../../src/compute/engine/kernels/table.ts'
 import { kernelReference } from './kernels/reference.ts'
 
 test('every kernel of tfjs has a rule or a reason for its absence, and there are no others', t => {

@@ -1,6 +1,6 @@
 import { CachedGenerator } from '../../src/compute/decoder/cached-generator.ts'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { WorkerGenerator } from '../../src/compute/decoder/worker-generator.ts'
 import { onnxEngine } from '../../src/compute/engine/onnx-engine.ts'
 import { WindowGenerator } from '../../src/compute/generate/window-generator.ts'

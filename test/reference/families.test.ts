@@ -1,7 +1,7 @@
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { differingSettings } from '../../src/pretrained/architectures/compare-settings.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
 import { planGguf } from '../../src/pretrained/gguf/plan-gguf.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { openLanguageModel } from '../../src/run/model/open-language-model.ts'
 import { fetchShards } from '../../src/tasks/models/fetch-models.ts'
 import { folderWith, inputs } from '../support/data-files.ts'

@@ -1,7 +1,7 @@
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { Decoder } from '../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../src/compute/decoder/network.ts'
+import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { adaptedModel } from '../../src/run/adapters/adapted-model.ts'
 import type { OpenedCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { writeAdapterFolder } from '../../src/tasks/export/write-model-folder.ts'

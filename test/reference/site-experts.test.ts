@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { openForUse } from '../../src/run/checkpoint/model-use.ts'
+import { openForUse } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { folderWith } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { PYTORCH_ON_CPU, withPython } from '../support/references.ts'

@@ -89,7 +89,9 @@ export function addEvaluate(program: Command, run: Runner): void {
         if (options.personalDetails) return countDetails(context, options, [path, ...others])
         const compares = others.length > 0 || options.show || options.html
         const measuring = compares ? compare(context, options, command.args) : evaluate(context, options, [path])
-        return measuring.catch(refuseExperts).catch(error => explainStages(path, error))
+        return measuring
+          .catch(refuseExperts)
+          .catch(async error => (await import('../../tasks/models/staged-run.ts')).adviseBorrowing(path)(error))
       }),
     )
 }
@@ -99,10 +101,6 @@ async function countDetails(context: CommandContext, options: Options, paths: st
   const { checkDetails, completedText } = await import('../../tasks/evaluate/check-details.ts')
   const completed = await checkDetails(context, paths[0]!, options)
   context.output.result({ completed }, () => completedText(completed))
-}
-
-async function explainStages(path: string, error: unknown): Promise<never> {
-  return await (await import('../../tasks/models/staged-run.ts')).adviseBorrowing(path)(error)
 }
 
 /**

@@ -76,9 +76,9 @@ export function addServe(program: Command, run: Runner): void {
 }
 
 async function serve(context: CommandContext, options: ServeOptions, path: string | undefined): Promise<void> {
-  const { serveFollowing, serveModel } = await import('../sessions/serve-model.ts')
+  const { serveModel } = await import('../sessions/serve-model.ts')
   const threads = options.threads ?? Math.min(MOST_CORES, await threadShare())
   if (options.validation && !options.follow) throw usage('--validation needs --follow')
   if (!options.follow || path === undefined) return await serveModel(context, path, { ...options, threads })
-  await serveFollowing(context, path, { ...options, threads })
+  await (await import('../sessions/serve-following.ts')).serveFollowing(context, path, { ...options, threads })
 }

@@ -3,13 +3,12 @@ import type { RunInfo } from '../../dashboard/api/run.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
 import { type Bar, type FigureName, methodText, pipelineBars, swarmFigures } from '../../dashboard/page/figures.ts'
 import { namesText } from '../../run/records/result-text.ts'
-import { formatCount, formatDuration, formatPercent } from '../../tasks/format.ts'
+import { costText, formatCount, formatDuration, formatPercent } from '../../tasks/format.ts'
 import { sparkline } from '../terminal/chart.ts'
 import { fitFields, pad, renderLine, type Span, span, spansWidth } from '../terminal/line.ts'
 import { healthLine } from '../terminal/peer-states.ts'
 import type { RenderOptions } from '../terminal/render-peer.ts'
 import { caveatLines, notablePeers, overviewLines, renderMatrix } from './render-overview.ts'
-import { costText } from './summary-texts.ts'
 
 const LABEL = 18
 const VALUE = 10

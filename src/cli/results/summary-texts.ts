@@ -1,11 +1,10 @@
 import { join } from 'node:path'
-import type { DataUnit } from '../../core/events/data-unit.ts'
-import type { Cost, Recorded } from '../../core/events/telemetry.ts'
+import type { Recorded } from '../../core/events/telemetry.ts'
 import { lacksBestText } from '../../run/checkpoint/delivered-model.ts'
 import { bestModelText } from '../../run/records/best-scores.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { formatDuration, formatPercent, formatRough } from '../../tasks/format.ts'
+import { formatDuration, formatPercent } from '../../tasks/format.ts'
 
 /**
  * Adds up from a peer's events where the time of its whole session went. In a short run, the start and the ending can
@@ -58,25 +57,4 @@ export function bestText(
   return best.isUsed
     ? `${found}, so ${users} use it; for the final model, pass ${join(directory, 'checkpoints')}`
     : `${found}; ${users} use the final model unless you pass that folder`
-}
-
-/**
- * Formats a cost, such as "per token: 0.120 ms of CPU, 78.1 bytes sent, 0.00360 J (rapl)". A peer without tokens of its
- * own, such as the host of a later pipeline stage, gets totals instead.
- */
-export function costText(
-  { cpuSeconds, cpuSecondsPerToken, bytesPerToken, energy }: Cost,
-  unit: DataUnit = 'token',
-): string {
-  const [cpu, joules] =
-    cpuSecondsPerToken === null
-      ? [`in total: ${formatRough(cpuSeconds)} s`, energy?.joules]
-      : [`per ${unit}: ${formatRough(1000 * cpuSecondsPerToken)} ms`, energy?.joulesPerToken]
-  return [
-    `${cpu} of CPU`,
-    bytesPerToken && `${formatRough(bytesPerToken)} bytes sent`,
-    joules && `${formatRough(joules)} J (${energy?.sources.join(', ')})`,
-  ]
-    .filter(Boolean)
-    .join(', ')
 }

@@ -25,7 +25,7 @@ import { runFeatures } from '../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { predictsTokens, trainsTogether } from '../../run/specification/sites.ts'
 import { notComparedText } from '../../tasks/facts/report-text.ts'
-import { formatBytes, formatCount, formatLoss, formatMetrics, formatPercent } from '../../tasks/format.ts'
+import { costText, formatBytes, formatCount, formatLoss, formatMetrics, formatPercent } from '../../tasks/format.ts'
 import type { ComputeOptions } from '../../tasks/options.ts'
 import { hasSecretAccess } from '../../tasks/secrets.ts'
 import { stalenessText } from '../../tasks/staleness-text.ts'
@@ -42,7 +42,7 @@ import {
   shareText,
   successorText,
 } from '../results/start-notes.ts'
-import { bestText, costText, TimeSpent } from '../results/summary-texts.ts'
+import { bestText, TimeSpent } from '../results/summary-texts.ts'
 import type { CommandContext } from '../terminal/context.ts'
 import { type PeerView, silentView } from '../terminal/peer-view.ts'
 import { privacyText } from '../terminal/render-peer.ts'

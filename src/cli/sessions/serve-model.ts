@@ -4,11 +4,9 @@ import { collectGarbage } from '../../core/machine/collect-garbage.ts'
 import { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { parseInvitation } from '../../run/access/invitation.ts'
 import { ownDefaults, sharedChat } from '../../run/adapters/trained-chat.ts'
-import { ReplaceableModel } from '../../serve/replaceable-model.ts'
 import { byName, type ServedModel, servedModel } from '../../serve/served-model.ts'
 import { openWriter } from '../../tasks/models/open-writer.ts'
 import type { WriterOptions } from '../../tasks/options.ts'
-import { followRounds } from '../../tasks/rounds/follow-rounds.ts'
 import type { AnsweringOptions, EscalationOptions } from '../options/answering-options.ts'
 import type { CommandContext } from '../terminal/context.ts'
 import type { Answering } from './answering.ts'
@@ -93,7 +91,7 @@ async function openModel(
 }
 
 /** Refuses the options that would have no effect without `--larger` or `--share`. @throws MurmurError `USAGE` */
-function requireNeededOptions(options: ServeOptions): void {
+export function requireNeededOptions(options: ServeOptions): void {
   if (!options.larger) requireNoEscalation(options)
   if (!options.larger && !options.share) requireNoPeers(options)
 }
@@ -147,34 +145,4 @@ async function openServed(
   }
   const { opened, generator, checkLenders } = await openWriter(context, path, options, room, resources)
   return { file: opened.path, model: { ...servedModel(opened, generator), checkLenders } }
-}
-
-/**
- * Runs `serve --follow`: serves a run directory's model, and switches to that of each new round without downtime, until
- * the signal fires.
- */
-export async function serveFollowing(context: CommandContext, root: string, options: ServeOptions): Promise<void> {
-  const { output, interrupt } = context
-  requireNeededOptions(options)
-  interrupt.describeStop('finishing answers')
-  const { parallel, queue, maxTokens, host, port, cors, alias } = options
-  await using resources = new AsyncDisposableStack()
-  const cost = new CostMeter(context.clock, options)
-  resources.use(reportCost(context, cost, undefined))
-  const replaceable = resources.use(new ReplaceableModel())
-  let isListening = false
-  await followRounds(context, root, options, async ({ delivered, round, model: hash }) => {
-    await using opening = new AsyncDisposableStack()
-    const room = { context: options.context, sequences: parallel }
-    const { opened, generator } = await openWriter(context, delivered, options, room, opening)
-    await replaceable.replace({ ...servedModel(opened, generator), alias, version: { round, hash } }, opening.move())
-    collectGarbage()
-    if (isListening) return
-    const init = { host, port, cors, places: parallel, waiting: queue, longest: maxTokens, cost }
-    const { guests: _, ...service } = await openService(context, replaceable.models, init, resources)
-    isListening = true
-    output.result({ type: 'serving', ...service }, () => service.url)
-    if (service.remoteUrl) output.line(`From other machines: ${service.remoteUrl}`)
-    output.line('Press Ctrl-C to stop')
-  })
 }

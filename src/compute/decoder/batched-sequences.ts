@@ -1,4 +1,5 @@
-import { keyValueBytes, networkOf } from './network.ts'
+import { keyValueBytes } from './network.ts'
+import { networkOf } from './network-of.ts'
 import type { WritingModel } from './open-generator.ts'
 
 /**

@@ -2,8 +2,13 @@ import { MurmurError } from '../../core/errors.ts'
 import { pushed } from '../../core/time/pushed.ts'
 import { Generation, type GenerationLimits, Review } from '../generate/generation.ts'
 import { PromptLookup } from '../generate/prompt-lookup.ts'
-import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
-import type { TokenReader } from '../generate/token-reader.ts'
+import type {
+  GeneratedToken,
+  GenerationInit,
+  ReviewedToken,
+  TokenGenerator,
+  TokenReader,
+} from '../generate/token-generator.ts'
 import type { Decoder } from './decoder.ts'
 import type { PairedPasses } from './paired-passes.ts'
 import { promptedReader } from './prompted-reader.ts'

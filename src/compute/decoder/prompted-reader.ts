@@ -1,4 +1,4 @@
-import type { TokenReader } from '../generate/token-reader.ts'
+import type { TokenReader } from '../generate/token-generator.ts'
 
 /**
  * Returns a reader whose sequence begins with placeholders for a soft prompt. The KV cache treats them like any shared

@@ -1,4 +1,4 @@
-import { div, mul, type Scalar, type Tensor, valueAndGrads } from '@tensorflow/tfjs-core'
+import type { Tensor } from '@tensorflow/tfjs-core'
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import { type Batch, gradientTensors, type ReadMemory, type TrainingMemory } from './engine.ts'
@@ -54,23 +54,3 @@ export const parameterViews = ({ layout, parameters, frozen }: ReadMemory): Bind
 /** Views of the gradients that are computed. */
 export const gradientViews = (memory: TrainingMemory): Bindings =>
   views({ tensors: gradientTensors(memory) }, memory.gradients, gradientName)
-
-/** Name of the input that scales the loss before a backward pass in float16. */
-export const lossScaleName = 'lossScale'
-
-/**
- * Computes `loss` of `values` and its gradient with respect to each of them.
- * @param lossScale scalar that multiplies the loss before the backward pass; the gradients are divided by it afterwards
- */
-export function lossAndGradients(
-  loss: (...values: Tensor[]) => Scalar,
-  values: Tensor[],
-  lossScale: Tensor | undefined,
-): { loss: Tensor; gradients: Tensor[] } {
-  if (!lossScale) {
-    const { value, grads } = valueAndGrads(loss)(values)
-    return { loss: value, gradients: grads }
-  }
-  const { value, grads } = valueAndGrads((...each: Tensor[]): Scalar => mul(loss(...each), lossScale))(values)
-  return { loss: div(value, lossScale), gradients: grads.map(gradient => div(gradient, lossScale)) }
-}

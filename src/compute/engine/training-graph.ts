@@ -10,6 +10,7 @@ import {
   type TrainingMemory,
 } from './engine.ts'
 import { measurementOf } from './evaluation-graph.ts'
+import { lossAndGradients, lossScaleName } from './gradients.ts'
 import type { Graph } from './graph.ts'
 import { activationBytes } from './liveness.ts'
 import { openSession } from './open-session.ts'
@@ -22,8 +23,6 @@ import {
   batchOf,
   feedsOf,
   gradientName,
-  lossAndGradients,
-  lossScaleName,
   parameterInputs,
   parameterName,
   parametersOf,

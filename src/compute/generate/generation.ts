@@ -3,9 +3,8 @@ import { type Random, random } from '../../core/math/random.ts'
 import { hasPenalties, penalize } from './penalties.ts'
 import { reviewed, withProbability } from './probabilities.ts'
 import { type Sampler, sampler } from './sampler.ts'
-import type { GeneratedToken, GenerationInit, ReviewedToken } from './token-generator.ts'
+import type { GeneratedToken, GenerationInit, ReviewedToken, TokenReader } from './token-generator.ts'
 import { TokenMask } from './token-mask.ts'
-import type { TokenReader } from './token-reader.ts'
 
 /** Sizes of the model that generates. */
 export interface GenerationLimits {

@@ -9,8 +9,7 @@ import type { Tokenizer } from '../data/tokenizers/tokenizer.ts'
 import { byteAlphabet } from '../data/tokenizers/tokenizer-json.ts'
 import type { GeneratedToken, GenerationInit, TokenGenerator } from '../generate/token-generator.ts'
 import { TokenMask } from '../generate/token-mask.ts'
-import type { Constraint } from './constraint.ts'
-import type { GrammarCalls, GrammarRequest, Vocabulary } from './worker-protocol.ts'
+import type { Constraint, GrammarCalls, GrammarRequest, Vocabulary } from './constraint.ts'
 
 /** XGrammar in a thread of its own, since compiling blocks and can only be stopped with the thread. Takes one request at a time. */
 class GrammarThread {

@@ -3,8 +3,7 @@ import { runThread } from '../../core/threads/thread.ts'
 import { type CallPort, ThreadCalls } from '../../core/threads/thread-calls.ts'
 import { TokenMask } from '../generate/token-mask.ts'
 import { answerGrammar } from './answer-grammar.ts'
-import type { Constraint } from './constraint.ts'
-import type { GrammarCalls, GrammarRequest, Vocabulary } from './worker-protocol.ts'
+import type { Constraint, GrammarCalls, GrammarRequest, Vocabulary } from './constraint.ts'
 import { loadXGrammar } from './xgrammar.ts'
 
 const CACHED_GRAMMARS = 16

@@ -1,7 +1,6 @@
 import * as tf from '@tensorflow/tfjs-core'
 import type { TensorSpec } from '../../core/model/layout.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
-import type { AdapterChanges } from './adapter-changes.ts'
 import type { Model, ModelPart, NamedTensors, Packing } from './model.ts'
 
 /** The one tensor of prompt tuning, [virtual tokens, width], under PEFT's name. Its rows stand in for rows of the token table. */
@@ -59,9 +58,3 @@ function promptedPacking({ positions, mask, rows }: Packing, count: number): Pac
 }
 
 // This file imports only types, so that a decoder's thread does not load TensorFlow.js.
-
-/** A trained adapter of either kind. */
-export type Adapter = AdapterChanges | SoftPrompt
-
-export const isSoftPrompt = (adapter: Adapter | undefined): adapter is SoftPrompt =>
-  adapter !== undefined && 'virtualTokens' in adapter

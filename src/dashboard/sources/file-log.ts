@@ -1,6 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Observation } from '../timeline/observation.ts'
-import type { ObservationLog } from '../timeline/observation-log.ts'
+import type { Observation, ObservationLog } from '../timeline/observation.ts'
 import { FILE_BEGIN, type FilePosition, fileStatus, offsetAfter, type ReadEvent, readPiece } from './event-file.ts'
 
 /** Where each file was read up to; the beginning, for those that are not there. */

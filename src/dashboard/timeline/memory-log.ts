@@ -1,5 +1,4 @@
-import type { Observation } from './observation.ts'
-import type { ObservationLog } from './observation-log.ts'
+import type { Observation, ObservationLog } from './observation.ts'
 
 /** A place in a `MemoryLog`: the number of observations that came before it. */
 export type MemoryPosition = number

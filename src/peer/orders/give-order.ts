@@ -21,7 +21,8 @@ import { type Enrolment, readAdmission, stayLock } from '../rounds/enrolment.ts'
 import { excludeFromRun, lastInvitation, ownRun } from '../rounds/invite.ts'
 import { visitSites } from '../rounds/organize.ts'
 import { readSiteOptions } from '../rounds/site-options.ts'
-import { announceDeparture, markLeft } from '../sites/departure.ts'
+import { announceDeparture } from '../sites/departure.ts'
+import { markLeft } from '../sites/left-file.ts'
 
 // An order is stored in the run directory, where a running peer finds it. Without one, the command visits the swarm itself.
 

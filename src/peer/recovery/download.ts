@@ -10,12 +10,11 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { Pace } from '../../run/specification/sites.ts'
 import type { CommonModel } from '../member/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../member/swarm-member.ts'
-import { downloadProgress } from '../transfer/download-progress.ts'
 import { LARGEST_EXPERT, oversizedExperts } from '../transfer/expert-size.ts'
 import { fetchCheckedState } from '../transfer/fetch-checked-state.ts'
 import { fetchProgress } from '../transfer/fetch-progress.ts'
 import type { FetchedState } from '../transfer/fetch-state.ts'
-import { transferTimeout } from '../transfer/state-protocol.ts'
+import { downloadProgress, transferTimeout } from '../transfer/state-protocol.ts'
 
 type DownloadComponents = SwarmMemberComponents & { member: SwarmMember; pace: Pace; common: CommonModel }
 type DownloadInit = Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'>

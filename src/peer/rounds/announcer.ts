@@ -26,7 +26,8 @@ import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { plainAddressOf } from '../connection/known-members.ts'
 import { type Departure, departure } from '../member/site-report.ts'
-import { hasLeft, isGenuineDeparture, signDeparture } from '../sites/departure.ts'
+import { isGenuineDeparture, signDeparture } from '../sites/departure.ts'
+import { hasLeft } from '../sites/left-file.ts'
 import {
   type KnownAnnouncement,
   MOST_ANNOUNCED_BYTES,

@@ -9,7 +9,7 @@ import type { PeerId } from '../../network/transport.ts'
 import { addressesOf, formatInvitation, type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import { groupId, readRunKey } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
-import { hasLeft } from '../sites/departure.ts'
+import { hasLeft } from '../sites/left-file.ts'
 
 // A site enrols (`join --stay`) with a ticket for the run's key instead of for one run. That admits it to no training:
 // it lets the site hear announcements, and ask a holder of the key for each round's own ticket.

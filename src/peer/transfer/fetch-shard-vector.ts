@@ -4,9 +4,8 @@ import type { Clock } from '../../core/time/clock.ts'
 import { withDeadline } from '../../core/time/deadline.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
-import { downloadProgress } from './download-progress.ts'
 import { fetchState } from './fetch-state.ts'
-import { transferTimeout } from './state-protocol.ts'
+import { downloadProgress, transferTimeout } from './state-protocol.ts'
 
 /**
  * Fetches some shards, such as one stage, slice or expert, from any of these peers into a new vector.

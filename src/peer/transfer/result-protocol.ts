@@ -7,10 +7,9 @@ import { filling, hashLong, type LongVector, release } from '../../core/vectors/
 import { type ParameterHost, scratchOf } from '../../core/vectors/parameters.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { MOST_SITES, reportSchema } from '../../run/records/report-schema.ts'
-import { downloadProgress } from './download-progress.ts'
 import { type FetchedState, fetchState } from './fetch-state.ts'
 import { fetchFile, serveFile, type TransferLink } from './file-protocol.ts'
-import { transferTimeout } from './state-protocol.ts'
+import { downloadProgress, transferTimeout } from './state-protocol.ts'
 
 // Sites and keepers (`join --no-train`) ask each other for a small JSON file. The parameters travel as they do to a joiner.
 

@@ -5,9 +5,12 @@ import { declareProtocol } from '../../core/mesh/protocols.ts'
 import { SLOWEST_LINK } from '../../core/mesh/slowest-link.ts'
 import { MAX_SHARDS, type ParameterLayout, type Shard } from '../../core/model/layout.ts'
 import type { Clock } from '../../core/time/clock.ts'
+import { progressClock } from '../../core/time/progress-clock.ts'
 import { hashLong, type LongSource } from '../../core/vectors/long-vector.ts'
 import { float32 } from '../../exchange/compression/float32.ts'
 import { messages } from '../../network/messages.ts'
+import { ProtocolBytes } from '../../network/protocol-bytes.ts'
+import type { Transport } from '../../network/transport.ts'
 
 /** The milliseconds that may pass without a sign of progress. */
 export const ANSWER_TIMEOUT = 30_000
@@ -122,4 +125,21 @@ export const stateMessages = messages(STATE_PROTOCOL.schemas.message)
 export function shardDigest({ tensors }: ParameterLayout, { name }: Shard): string {
   const own = tensors.filter(({ shard }) => shard === name).map(tensor => [tensor.name, tensor.shape])
   return sha256Of(JSON.stringify(own))
+}
+
+/**
+ * Prepares a deadline for a download that may take several streams.
+ * @returns the transport to download with, and a clock that counts only the time in which its streams receive nothing
+ */
+export function downloadProgress(link: { transport: Transport; clock: Clock }): {
+  transport: Transport
+  progress: Pick<Clock, 'sleep'>
+} {
+  const bytes = new ProtocolBytes()
+  const received = (): number =>
+    bytes
+      .totals()
+      .values()
+      .reduce((sum, each) => sum + each.bytesReceived, 0)
+  return { transport: bytes.watch(link.transport), progress: progressClock(link.clock, received) }
 }

@@ -1,4 +1,5 @@
-import { type Network, networkOf } from '../../compute/decoder/network.ts'
+import type { Network } from '../../compute/decoder/network.ts'
+import { networkOf } from '../../compute/decoder/network-of.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import { describeForeignModel } from '../foreign-model.ts'
 import { invalidModel } from '../invalid-model.ts'

@@ -1,5 +1,6 @@
 import { CachedGenerator } from '../../compute/decoder/cached-generator.ts'
-import { defaultContext, type Network, networkOf, weightBytes } from '../../compute/decoder/network.ts'
+import { defaultContext, type Network, weightBytes } from '../../compute/decoder/network.ts'
+import { networkOf } from '../../compute/decoder/network-of.ts'
 import { type OpenGeneratorInit, requireContext } from '../../compute/decoder/open-generator.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { WorkerGenerator } from '../../compute/decoder/worker-generator.ts'

@@ -1,7 +1,7 @@
 import { type OpenGeneratorInit, requireContext } from '../../compute/decoder/open-generator.ts'
 import type { AdapterChanges } from '../../compute/models/adapter-changes.ts'
+import { isSoftPrompt } from '../../compute/models/adapter-kinds.ts'
 import type { TransformersModel } from '../../compute/models/frozen-model.ts'
-import { isSoftPrompt } from '../../compute/models/soft-prompt.ts'
 import { AdapterSet } from '../../compute/pytorch/adapter-set.ts'
 import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { loadBase } from '../../compute/pytorch/load-base.ts'

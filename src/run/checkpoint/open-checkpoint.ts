@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import type { TokenizerConfig } from '../../compute/data/tokenizers/open-tokenizer.ts'
+import { hasSiteExperts } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { storageError } from '../../core/files/storage.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
@@ -8,8 +9,11 @@ import { runTokenizer } from '../model/run-tokenizer.ts'
 import { shardNotes } from '../records/result-text.ts'
 import { parseCanonical } from '../specification/canonical.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { type FoundCheckpoint, readCheckpoint } from './checkpoint.ts'
+import { type FoundCheckpoint, readCheckpoint, stateFolderOf } from './checkpoint.ts'
 import { deliveredModel } from './delivered-model.ts'
+import { isTrainedExpert, readExpert } from './expert-file.ts'
+import { missingExpertText } from './missing-expert.ts'
+import { EXPERT_WITHHELD, type ModelUse, withholdsExpert } from './model-audience.ts'
 import { runPaths } from './run-directory.ts'
 import { currentRound, earlierRoundNames, readRound } from './stored-rounds.ts'
 
@@ -83,3 +87,28 @@ export async function isDirectory(path: string): Promise<boolean> {
     throw storageError('open', path, error)
   }
 }
+
+/**
+ * Opens a checkpoint as `openCheckpoint` does, and adds the site's pinned expert if this use may have it.
+ * @param onProblem also called if the expert is missing, or is withheld from other peers
+ * @throws MurmurError `CHECKPOINT_INVALID` if the expert is damaged; see `openCheckpoint`
+ */
+export async function openForUse(
+  path: string,
+  onProblem: (problem: MurmurError) => void,
+  use: ModelUse,
+): Promise<OpenedCheckpoint> {
+  const opened = await openCheckpoint(path, onProblem)
+  if (!hasSiteExperts(opened.specification.model) || use.expert === false) return opened
+  const { tensors } = opened.state
+  const stored = await readExpert(stateFolderOf(opened.path), tensors)
+  const isTrained = stored !== undefined && isTrainedExpert(tensors, stored)
+  if (isTrained && !withholdsExpert(use)) return { ...opened, expert: stored.parameters }
+  const message = isTrained ? EXPERT_WITHHELD : await missingExpertText(opened.path)
+  onProblem(new MurmurError({ code: 'CHECKPOINT_INVALID', message }))
+  return opened
+}
+
+/** Whether an opened checkpoint has a site's expert: beside it, or in its parameters since the run's first weights. */
+export const holdsExpert = ({ expert, specification }: OpenedCheckpoint): true | undefined =>
+  expert !== undefined || specification.origin?.siteExpert ? true : undefined

@@ -7,8 +7,7 @@ import { type ModelPlaces, textModel } from '../checkpoint/checkpoint-model.ts'
 import { withAllShards } from '../checkpoint/checkpoint-shards.ts'
 import type { FetchShards } from '../checkpoint/complete-model.ts'
 import type { ModelUse } from '../checkpoint/model-audience.ts'
-import { holdsExpert, openForUse } from '../checkpoint/model-use.ts'
-import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
+import { holdsExpert, type OpenedCheckpoint, openForUse } from '../checkpoint/open-checkpoint.ts'
 import { runLanguageModel } from './run-language-model.ts'
 
 export interface CheckpointPlaces extends ModelPlaces, ExpertChoice {}

@@ -1,6 +1,6 @@
 import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
 import { openTokenizer, type TokenizerConfig } from '../../compute/data/tokenizers/open-tokenizer.ts'
-import { networkOf } from '../../compute/decoder/network.ts'
+import { networkOf } from '../../compute/decoder/network-of.ts'
 import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
 import { expertsOf } from '../../compute/models/registry.ts'
 import { isSequenceModel } from '../../compute/models/sequence-model.ts'

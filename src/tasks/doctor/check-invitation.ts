@@ -2,16 +2,14 @@ import { MurmurError } from '../../core/errors.ts'
 import { fromUrl } from '../../network/url-address.ts'
 import { parseInvitation } from '../../run/access/invitation.ts'
 import type { TaskContext } from '../context.ts'
-import { examineAddress, examineInvitation } from './examine-invitation.ts'
+import { type AddressReport, examineAddress, examineInvitation, type MemberReport } from './examine-invitation.ts'
 import { explainAddress, explainInvitation } from './explain-invitation.ts'
 import type { Finding } from './finding.ts'
 
-type Examined = Awaited<ReturnType<typeof examineInvitation>>
-
 interface InvitationCheck {
   reachable: boolean
-  addresses: Examined['addresses']
-  member: Exclude<Examined['member'], MurmurError> | null
+  addresses: AddressReport[]
+  member: MemberReport | null
   findings: Finding[]
   /** The error with which `join` would fail. */
   failure?: MurmurError

@@ -15,8 +15,7 @@ import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { type AnyModel, isStreamed, tensorReader } from '../../pretrained/streamed-model.ts'
 import { writeMerged } from '../../pretrained/transformers/write-merged.ts'
 import { withExpert } from '../../run/adapters/open-adapter.ts'
-import { holdsExpert } from '../../run/checkpoint/model-use.ts'
-import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { holdsExpert, type OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { readSources } from '../../run/model-files/model-sources.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { Decoder } from '../../compute/decoder/decoder.ts'
-import { networkOf } from '../../compute/decoder/network.ts'
+import { networkOf } from '../../compute/decoder/network-of.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
 import { usage } from '../../core/errors.ts'

@@ -13,9 +13,9 @@ import {
   invalidFamily,
   readFamily,
   type Variant,
-  variantPath,
 } from '../../pretrained/variants/family-file.ts'
 import { fastVariant, fittingVariants, leastRoom, memoryFor } from '../../pretrained/variants/fitting-variant.ts'
+import { variantPath } from '../../pretrained/variants/variant-path.ts'
 import type { TaskContext } from '../context.ts'
 import { formatRough } from '../format.ts'
 import type { WriterOptions } from '../options.ts'

@@ -1,5 +1,6 @@
 import { Decoder } from '../../compute/decoder/decoder.ts'
-import { keyValueBytes, type Network, networkOf } from '../../compute/decoder/network.ts'
+import { keyValueBytes, type Network } from '../../compute/decoder/network.ts'
+import { networkOf } from '../../compute/decoder/network-of.ts'
 import { openGenerator } from '../../compute/decoder/open-generator.ts'
 import { asExample, type ScoredSequence, sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
 import { tokenTime } from '../../compute/decoder/token-time.ts'

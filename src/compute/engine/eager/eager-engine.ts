@@ -17,10 +17,10 @@ import {
   type TrainingGraph,
   type TrainingMemory,
 } from '../engine.ts'
+import { lossAndGradients } from '../gradients.ts'
 import { sizeOf } from '../graph.ts'
 import { missingKernel } from '../missing-kernel.ts'
 import { Orthogonalizers } from '../orthogonalize.ts'
-import { lossAndGradients } from '../signature.ts'
 import { registerGradients } from '../tfjs-gradients.ts'
 import { withoutDropout } from './dropout.ts'
 import { type LoadedBackend, loadBackend } from './load-backend.ts'

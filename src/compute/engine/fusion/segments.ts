@@ -1,6 +1,6 @@
 import { type Graph, isGiven, type Node, owner, sizeOf, uniformValue, type Value } from '../graph.ts'
+import type { Loop } from './loops/block.ts'
 import { CopyLoop } from './loops/copy-loop.ts'
-import type { Loop } from './loops/loop.ts'
 import { Padding } from './loops/padding.ts'
 import { RowLoop } from './loops/row-loop.ts'
 import { Transposition } from './loops/transposition.ts'

@@ -16,12 +16,11 @@ import type { Model, NamedTensors } from '../../models/model.ts'
 import { decays } from '../../optim/decay.ts'
 import type { UpdateSettings } from '../../optim/update-settings.ts'
 import type { Precision } from '../engine.ts'
+import { lossAndGradients, lossScaleName } from '../gradients.ts'
 import type { Graph } from '../graph.ts'
 import {
   batchInput,
   batchOf,
-  lossAndGradients,
-  lossScaleName,
   parameterInputs,
   parameterName,
   parametersOf,

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { MurmurError } from '../../../core/errors.ts'
+import { usage } from '../../../core/errors.ts'
 import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
 import { random } from '../../../core/math/random.ts'
 import { alignStored } from '../../../core/model/aligned-layout.ts'
@@ -42,7 +42,7 @@ interface KeepRunInit {
 export function requireKeepable(specification: RunSpecification): void {
   // A copy of one site's parameters is what secure aggregation hides.
   const obstacle = rulesOf(specification).isMasked ? 'secure aggregation' : obstacleToWholeModel(specification)
-  if (obstacle) throw new MurmurError({ code: 'USAGE', message: `--no-train does not work with ${obstacle}` })
+  if (obstacle) throw usage(`--no-train does not work with ${obstacle}`)
 }
 
 /** Runs a keeper in a run directory until the signal fires. @throws MurmurError `STATE_UNAVAILABLE`, `MODEL_MISSING`, `STORAGE_FAILED` */

@@ -6,9 +6,8 @@ import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { Invitation } from '../../../run/access/invitation.ts'
 import type { WantedShards } from '../../../run/checkpoint/complete-model.ts'
 import { findRun } from '../../connection/find-run.ts'
-import { downloadProgress } from '../../transfer/download-progress.ts'
 import { fetchState } from '../../transfer/fetch-state.ts'
-import { transferTimeout } from '../../transfer/state-protocol.ts'
+import { downloadProgress, transferTimeout } from '../../transfer/state-protocol.ts'
 
 type Connect = (invitation: Invitation) => Promise<Transport>
 

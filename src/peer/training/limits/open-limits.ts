@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os'
-import { MurmurError } from '../../../core/errors.ts'
+import { usage } from '../../../core/errors.ts'
 import { processorTime } from '../../../core/machine/processor-time.ts'
 import { type Clock, systemClock } from '../../../core/time/clock.ts'
 import { readSystem, type System } from '../resources/read-system.ts'
@@ -54,10 +54,8 @@ export async function openLimits(
   clock: Clock = systemClock,
   system: System = readSystem(),
 ): Promise<{ pauseReason?: PauseReason; throttle?: Throttle }> {
-  if (cpuShare !== undefined && !(cpuShare >= LEAST_CPU_SHARE && cpuShare <= 1)) {
-    const message = `Expected \`cpuShare\` to be from ${LEAST_CPU_SHARE} to 1, got ${cpuShare}`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (cpuShare !== undefined && !(cpuShare >= LEAST_CPU_SHARE && cpuShare <= 1))
+    throw usage(`Expected \`cpuShare\` to be from ${LEAST_CPU_SHARE} to 1, got ${cpuShare}`)
   const isWithin = hours === undefined ? undefined : parseHours(hours)
   const onBattery = mainsOnly ? await watchBattery(clock, system) : undefined
   const pauseReason: PauseReason = async () => {
@@ -72,10 +70,7 @@ export async function openLimits(
 
 async function watchBattery(clock: Clock, system: System): Promise<() => Promise<boolean>> {
   const first = await isOnBattery(system)
-  if (first === undefined) {
-    const message = 'Cannot tell whether this machine is on mains power: leave out --mains-only'
-    throw new MurmurError({ code: 'USAGE', message })
-  }
+  if (first === undefined) throw usage('Cannot tell whether this machine is on mains power: leave out --mains-only')
   const everyMs = system.platform === 'win32' ? 60_000 : 5000 // PowerShell is slow to start
   let last = { onBattery: first, at: clock.now() }
   return async () => {

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { CachedGenerator } from '../../../../src/compute/decoder/cached-generator.ts'
 import { Decoder, type DecoderInit } from '../../../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../../../src/compute/decoder/network.ts'
+import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
 import { PairedPasses } from '../../../../src/compute/decoder/paired-passes.ts'
 import { AdaptedGenerator } from '../../../../src/compute/generate/adapted-generator.ts'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { CachedGenerator } from '../../../../src/compute/decoder/cached-generator.ts'
 import { Decoder, type DecoderInit } from '../../../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../../../src/compute/decoder/network.ts'
+import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
 import { WorkerGenerator } from '../../../../src/compute/decoder/worker-generator.ts'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
 import type { GenerationInit, TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'

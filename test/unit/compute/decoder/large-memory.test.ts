@@ -1,5 +1,6 @@
 import test from 'ava'
-import { defaultContext, networkOf } from '../../../../src/compute/decoder/network.ts'
+import { defaultContext } from '../../../../src/compute/decoder/network.ts'
+import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
 import { sha256Of } from '../../../../src/core/bytes/sha256.ts'
 import { layoutParameters } from '../../../../src/core/model/layout.ts'
 import { pack, unpack } from '../../../../src/core/threads/thread-values.ts'

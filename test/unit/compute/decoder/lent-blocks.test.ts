@@ -1,7 +1,7 @@
 import test from 'ava'
 import { BlockSession } from '../../../../src/compute/decoder/block-session.ts'
 import { Decoder } from '../../../../src/compute/decoder/decoder.ts'
-import { networkOf } from '../../../../src/compute/decoder/network.ts'
+import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
 import { openGenerator } from '../../../../src/compute/decoder/open-generator.ts'
 import { WorkerGenerator } from '../../../../src/compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'

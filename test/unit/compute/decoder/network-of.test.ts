@@ -1,5 +1,5 @@
 import test from 'ava'
-import { networkOf } from '../../../../src/compute/decoder/network.ts'
+import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
 import { createModel } from '../../../../src/compute/models/registry.ts'
 
 test('a model has a cache of keys and values only where its heads are of a size that ONNX Runtime takes', t => {

@@ -8,7 +8,7 @@ import { announce, readAnnouncement } from '../../../../src/peer/rounds/announce
 import { Announcer } from '../../../../src/peer/rounds/announcer.ts'
 import { noteEnrolledSite, readEnrolledSites } from '../../../../src/peer/rounds/enrolled-sites.ts'
 import { readAdmission } from '../../../../src/peer/rounds/enrolment.ts'
-import { markLeft } from '../../../../src/peer/sites/departure.ts'
+import { markLeft } from '../../../../src/peer/sites/left-file.ts'
 import { groupId } from '../../../../src/run/access/run-key.ts'
 import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { folderWith } from '../../../support/data-files.ts'

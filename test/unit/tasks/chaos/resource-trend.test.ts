@@ -1,6 +1,5 @@
 import test from 'ava'
-import type { Usage } from '../../../../src/tasks/chaos/peer-process.ts'
-import { resourceTrend } from '../../../../src/tasks/chaos/resource-trend.ts'
+import { resourceTrend, type Usage } from '../../../../src/tasks/chaos/peer-process.ts'
 
 /** A process whose memory grows by so many bytes a second, after a first minute in which it grows much faster. */
 const history = (seconds: number, growth: number): Usage[] =>

@@ -1,6 +1,5 @@
 import { type Node, owner, sizeOf, uniformValue, type Value } from '../../graph.ts'
-import { LANES, plus, VALUE_BYTES, VECTOR_BYTES } from './block.ts'
-import type { Loop, LoopMemory } from './loop.ts'
+import { LANES, type Loop, type LoopMemory, plus, VALUE_BYTES, VECTOR_BYTES } from './block.ts'
 import { type Piece, piecesAfter, reshaped, viewOf, wholePiece } from './pieces.ts'
 import { repeated } from './strided.ts'
 

@@ -1,6 +1,5 @@
 import { bytesOf, isGiven, type Node, owner } from '../../graph.ts'
-import { plus } from './block.ts'
-import type { Loop, LoopMemory } from './loop.ts'
+import { type Loop, type LoopMemory, plus } from './block.ts'
 
 /** Zeros after the last row of a value, such as those of `padProducts`. They need no copy of the value, only room after it. */
 export class Padding implements Loop {

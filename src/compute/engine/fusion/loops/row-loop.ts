@@ -1,6 +1,5 @@
 import { type Node, owner, sizeOf, uniformValue, type Value } from '../../graph.ts'
-import { LANES, VALUE_BYTES } from './block.ts'
-import type { Loop, LoopMemory } from './loop.ts'
+import { LANES, type Loop, type LoopMemory, VALUE_BYTES } from './block.ts'
 import { operators } from './operators.ts'
 import { type Extent, isSum, type Operand, type Operation, type RowOperations } from './row-operations.ts'
 import { rowText } from './row-text.ts'

@@ -1,6 +1,5 @@
 import { uniformValue, type Value } from '../../graph.ts'
-import { advanced, Block, LANES, Locals, type Term, VALUE_BYTES, VECTOR_BYTES } from './block.ts'
-import type { LoopMemory } from './loop.ts'
+import { advanced, Block, LANES, Locals, type LoopMemory, type Term, VALUE_BYTES, VECTOR_BYTES } from './block.ts'
 import { operators } from './operators.ts'
 import { isSum, type Operand, type Operation, type RowOperations } from './row-operations.ts'
 

@@ -1,6 +1,5 @@
 import { type Node, owner, sizeOf, swapsLastAxes, uniformValue } from '../../graph.ts'
-import { Block, LANES, Locals, type Term, VALUE_BYTES } from './block.ts'
-import type { Loop, LoopMemory } from './loop.ts'
+import { Block, LANES, Locals, type Loop, type LoopMemory, type Term, VALUE_BYTES } from './block.ts'
 import { repeated } from './strided.ts'
 
 /** Values in a cache line. */

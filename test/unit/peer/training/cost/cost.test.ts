@@ -1,5 +1,4 @@
 import test from 'ava'
-import { costText } from '../../../../../src/cli/results/summary-texts.ts'
 import { type CostEvent, silentTelemetry } from '../../../../../src/core/events/telemetry.ts'
 import { addGpuProcess } from '../../../../../src/core/machine/gpu-processes.ts'
 import { systemClock } from '../../../../../src/core/time/clock.ts'
@@ -10,6 +9,7 @@ import { withTrainingCost } from '../../../../../src/peer/training/cost/training
 import { readSystem, type System } from '../../../../../src/peer/training/resources/read-system.ts'
 import { costMetrics } from '../../../../../src/run/records/cost-metrics.ts'
 import { addCost, costOf, noCost } from '../../../../../src/run/records/cost-totals.ts'
+import { costText } from '../../../../../src/tasks/format.ts'
 import { mockSystem } from '../../../../support/mock-system.ts'
 
 const PACKAGE = 'powercap/intel-rapl:0'
