@@ -54,5 +54,6 @@ for (const command of commands)
     t.teardown(() => void running.child.kill('SIGKILL'))
     const { stdout, stderr } = await running
     t.regex(stderr + stdout, SUBJECTS[subject]!)
-    if (subject === 'topology') t.regex(await readFile(join(cwd, 'demo', 'run.yaml'), 'utf8'), /kind: random-neighbours/)
+    if (subject === 'topology')
+      t.regex(await readFile(join(cwd, 'demo', 'run.yaml'), 'utf8'), /kind: random-neighbours/)
   })

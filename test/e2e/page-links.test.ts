@@ -94,10 +94,13 @@ inBrowser('a missing, wrong or lost key leads to a page that asks for it', async
   await give(TOKEN)
   await page.locator('#detail h2', { hasText: 'peer-b' }).waitFor()
 
+  // The open stream outlives the cookie, so the page notices the loss at its next request.
+  await page.locator('body[data-settled]').waitFor()
   await page.context().clearCookies()
+  await page.goto(new URL('/#peer=peer-c', url).href)
   await heading(page, 'This page needs a key')
   await give(url)
-  await page.locator('#detail h2', { hasText: 'peer-b' }).waitFor()
+  await page.locator('#detail h2', { hasText: 'peer-c' }).waitFor()
 })
 
 inBrowser('a stale link leads to a page with the way on', async t => {
