@@ -244,7 +244,8 @@ export default {
     ),
     arrow('no-test-in-src', { path: '^(src|bootstrap)/' }, { path: '^(test|experiments)/' }, ''),
     // That package's exports name a declaration file which is not installed; Node and tsc resolve it.
-    arrow('resolvable', {}, { couldNotResolve: true, pathNot: '^@borgar/zip$' }, ''),
+    // The example rules import this package by its name, which murmur resolves when it loads them.
+    arrow('resolvable', {}, { couldNotResolve: true, pathNot: '^(@borgar/zip|murmur-mesh)$' }, ''),
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
