@@ -6,7 +6,7 @@ interface AlgorithmTraits {
   synchronous?: true
   /** The algorithm averages each shard among its own hosts, as split models need. */
   shardwise?: true
-  /** It does so for one set of hosts at a time: those of a stage, of a slice, or of the trunk beside routed experts. */
+  /** The algorithm averages among one set of hosts: those of a stage, a slice, or the trunk beside routed experts. */
   oneGroup?: true
   /** Sites may weigh differently. */
   weights?: true

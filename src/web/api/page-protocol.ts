@@ -85,7 +85,7 @@ export interface Tally {
   exchanges: number
   /** The bytes that it has sent to peers and received from them. */
   trafficBytes: number
-  /** Those of them that travelled while it trained, and how long that was. */
+  /** The bytes that the peer sent and received while it trained, and how long it trained. */
   trainingBytes: number
   trainingMs: number
 }
