@@ -33,7 +33,7 @@ if (breaks.length > 0) {
   fail(
     ...breaks,
     '',
-    "These changes can break programs, and those that follow 0.9.0's manual must keep working.",
+    "These changes can break programs, and those that follow the last release's manual must keep working.",
     'Break one only where users gain, and give its upgrade step in CHANGELOG.md. Keep no alias for the old name.',
     "Then, or if the manual never taught it: npm run surface -- --accept '<its line>'",
   )
