@@ -1,6 +1,6 @@
 /**
  * What skipping each token's least active feed-forward units costs in loss, and what it gains in decoding speed.
- * Method and results: docs/internals/decisions/contextual-sparsity.md.
+ * The decision: docs/internals/decisions/contextual-sparsity.md.
  *
  *     node experiments/pruning/contextual-sparsity.ts <loss|speed> <model> [--skip 0.25,0.5] [--passages 8]
  */
