@@ -34,7 +34,7 @@ export const headGain = ({ vocabulary }: EmbeddingSizes): number =>
  * Returns the standard deviation of a transformer's initial embeddings, chosen so that the first logits have a
  * deviation of 0.4. GPT-2's 0.02 is about one step of a small model: peers then overwrite their common start before
  * they first exchange. Rare tokens get few steps, and would retain large initial values as noise.
- * docs/internals/decisions/measured-defaults.md has the measurements.
+ * docs/internals/decisions/measured-defaults.md says how it was chosen.
  */
 export const embeddingDeviation = (sizes: EmbeddingSizes): number => 0.4 / headGain(sizes) / Math.sqrt(sizes.width)
 

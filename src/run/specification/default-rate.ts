@@ -18,7 +18,7 @@ const FACTOR = { least: 1 / 3, most: 1.5 }
 
 /**
  * Returns the peak learning rate of a transformer; undefined where the optimizer's own default holds.
- * docs/reference/training.md#learning-rate has the measurements.
+ * docs/reference/training.md#learning-rate says how it was chosen.
  */
 export function defaultRate(
   { width, context }: { width: number; context: number },
@@ -35,7 +35,7 @@ const TUNING_RATE_BY_WIDTH = 0.1
 
 /**
  * Returns the peak learning rate of a transformer that begins with trained weights; undefined for any other model.
- * docs/internals/decisions/measured-defaults.md#training has the measurements.
+ * docs/internals/decisions/measured-defaults.md#training says how it was chosen.
  */
 export function tuningRate(run: Pick<RateSettings, 'optimizer'> & { model: ModelConfig }): number | undefined {
   const { width } = transformerOf(run.model) ?? {}
@@ -56,8 +56,8 @@ function noiseFactor(batchTokens: number, { data, steps, tokens = Infinity }: Ra
 const SHORT_RUN = { steps: 2000, mostFactor: 5 }
 
 /**
- * Returns the peak learning rate of an `mlp`, `cnn` or custom model. docs/internals/decisions/measured-defaults.md has
- * the measurements.
+ * Returns the peak learning rate of an `mlp`, `cnn` or custom model. docs/internals/decisions/measured-defaults.md
+ * says how it was chosen.
  */
 export function rateOfLength(ofLongRun: number, steps: number): number {
   const factor = Math.min(SHORT_RUN.mostFactor, Math.max(1, Math.sqrt(SHORT_RUN.steps / steps)))

@@ -6,7 +6,7 @@ export const LEAST_STEPS = 100
 
 /**
  * The shorter least length for little data, which LoRA overfits in `LEAST_STEPS`.
- * docs/internals/decisions/measured-defaults.md has the measurements.
+ * docs/internals/decisions/measured-defaults.md says how it was chosen.
  */
 const LITTLE_DATA = { epochs: 6, leastSteps: 50 }
 
