@@ -1,7 +1,7 @@
 import { textBytes } from '../data/chat/text-format.ts'
 import { type Answer, answersOf, answerText } from '../data/examples/answers.ts'
 import type { ExampleSet } from '../data/examples/example-set.ts'
-import { type AnsweringModel, type GeneratedAnswer, generateAnswers } from './generated-answers.ts'
+import { type AnsweringModel, type GeneratedAnswer, generateAnswers, generatesExactly } from './generated-answers.ts'
 
 export interface ExampleScore {
   /** The mean loss over the tokens of the answers, in nats. */
@@ -105,7 +105,5 @@ async function reproduces(
   const expected = answerText(model, answer)
   const begun = answerText(model, best.slice(0, wrong + 1)).replace(/\ufffd+$/, '')
   if (model.ends.includes(best[wrong]!)) return begun === expected
-  return (
-    expected.startsWith(begun) && (await generateAnswers(model, [{ prompt, answer }], signal))[0]!.text === expected
-  )
+  return expected.startsWith(begun) && (await generatesExactly(model, { prompt, answer }, signal))
 }
