@@ -3,6 +3,9 @@ import { MurmurError } from '../../../core/errors.ts'
 import { decodeWhole } from '../files/decode-text.ts'
 import type { Tokenizer } from './tokenizer.ts'
 
+/** The latest tokenizer, while it is in memory. Parsing takes a third of a second, and commands ask several times. */
+let latest: WeakRef<Tokenizer> | undefined
+
 /**
  * Creates the tokenizer of a tokenizer.json.
  * @param path source of the content, for messages
@@ -10,8 +13,13 @@ import type { Tokenizer } from './tokenizer.ts'
  */
 export async function parseTokenizer(content: Uint8Array, path: string): Promise<Tokenizer> {
   const { huggingFaceTokenizer } = await import('./huggingface-tokenizer.ts')
+  const id = `sha256:${sha256Of(content)}`
+  const known = latest?.deref()
+  if (known?.id === id) return known
   try {
-    return await huggingFaceTokenizer(JSON.parse(decodeWhole(content)), `sha256:${sha256Of(content)}`)
+    const tokenizer = await huggingFaceTokenizer(JSON.parse(decodeWhole(content)), id)
+    latest = new WeakRef(tokenizer)
+    return tokenizer
   } catch (cause) {
     throw invalidTokenizer(path, `expected a Hugging Face tokenizer.json: ${(cause as Error).message}`, cause)
   }

@@ -146,3 +146,9 @@ test('a file is identified if it is a valid tokenizer of a size that can be tran
   await refused(good.file, /^The tokenizer .*: expected at most 67108864 bytes, found 67108865$/)
   await refused('nowhere.json', /no such file$/)
 })
+
+test.serial('a tokenizer that is opened twice in a row is parsed once, and another is not taken for it', async t => {
+  const first = await openTokenizer(file(t, tinyTokenizerJson()), '.')
+  t.is(await openTokenizer(file(t, tinyTokenizerJson()), '.'), first)
+  t.notDeepEqual((await openTokenizer(file(t, metaspaceTokenizerJson()), '.')).json(), first.json())
+})
