@@ -37,10 +37,15 @@ export function quantize(
   const shape = [outputs, blocks, bytes] as const
   if (transposed && inputs % BLOCK === 0) {
     // The values lie in the order of their blocks.
-    for (let at = 0; at < scales.length; at++) scales[at] = write(values, at * BLOCK, codes, at * bytes)
+    const words = wordsOf(values)
+    for (let at = 0; at < scales.length; at++) {
+      scales[at] = scaleOf(words, at * BLOCK, bits)
+      write(values, at * BLOCK, inverseOf(scales[at]!), codes, at * bytes)
+    }
     return { codes, scales, shape }
   }
   const block = new Float32Array(BLOCK)
+  const words = wordsOf(block)
   // Outputs change fastest, so that memory of both orders is read in rows.
   for (let b = 0; b < blocks; b++) {
     const length = Math.min(BLOCK, inputs - b * BLOCK)
@@ -49,7 +54,8 @@ export function quantize(
       const start = b * BLOCK * alongInputs + output * alongOutputs
       for (let i = 0; i < length; i++) block[i] = values[start + i * alongInputs]!
       const at = output * blocks + b
-      scales[at] = write(block, 0, codes, at * bytes)
+      scales[at] = scaleOf(words, 0, bits)
+      write(block, 0, inverseOf(scales[at]!), codes, at * bytes)
     }
   }
   return { codes, scales, shape }
@@ -58,9 +64,10 @@ export function quantize(
 /** Replaces whole blocks by the values that their codes stand for in a GGUF file, whose scales are float16. */
 export function roundBlocks(values: Float32Array, bits: CodeBits): void {
   const zero = 1 << (bits - 1)
+  const words = wordsOf(values)
   for (let from = 0; from < values.length; from += BLOCK) {
-    const scale = scaleOf(values, from, bits)
-    const inverse = scale === 0 ? 0 : 1 / scale
+    const scale = scaleOf(words, from, bits)
+    const inverse = inverseOf(scale)
     const stored = Math.f16round(scale)
     for (let i = from; i < from + BLOCK; i++) {
       const code = (values[i]! * inverse + (zero + 0.5)) | 0
@@ -69,31 +76,40 @@ export function roundBlocks(values: Float32Array, bits: CodeBits): void {
   }
 }
 
-function scaleOf(values: Float32Array, from: number, bits: CodeBits): number {
-  const most = extreme(values, from)
-  return Math.fround(bits === 8 ? Math.abs(most) / 127 : most / -8)
+const wordsOf = (values: Float32Array): Int32Array => new Int32Array(values.buffer, values.byteOffset, values.length)
+const inverseOf = (scale: number): number => (scale === 0 ? 0 : 1 / scale)
+
+/** All bits of a float32 but its sign. */
+const MAGNITUDE = 0x7fffffff
+const float = new Float32Array(1)
+const floatWord = wordsOf(float)
+
+/**
+ * Returns the scale of the block that begins at `from`. The bits of magnitudes order like integers, whose maximum needs
+ * no branch. That makes quantizing twice as fast as comparing floats does.
+ */
+function scaleOf(words: Int32Array, from: number, bits: CodeBits): number {
+  let largest = 0
+  for (let i = 0; i < BLOCK; i++) {
+    const lead = (largest - (words[from + i]! & MAGNITUDE)) | 0
+    largest = (largest - (lead & (lead >> 31))) | 0
+  }
+  floatWord[0] = largest
+  if (bits === 8) return Math.fround(float[0]! / 127)
+  // With 4 bits the sign counts too, which is that of the first such value.
+  let at = from
+  while ((words[at]! & MAGNITUDE) !== largest) at++
+  if (largest > 0) floatWord[0] = words[at]!
+  return Math.fround(float[0]! / -8)
 }
 
-/** Writes the 8-bit codes of the block that begins at `from`, and returns its scale. */
-function write8(values: Float32Array, from: number, codes: Uint8Array, at: number): number {
-  const scale = scaleOf(values, from, 8)
-  const inverse = scale === 0 ? 0 : 1 / scale
+/** Writes the 8-bit codes of the block that begins at `from`. */
+function write8(values: Float32Array, from: number, inverse: number, codes: Uint8Array, at: number): void {
   // The half makes this round, because typed arrays cut fractions off.
   for (let i = 0; i < BLOCK; i++) codes[at + i] = values[from + i]! * inverse + 128.5
-  return scale
 }
 
-function write4(values: Float32Array, from: number, codes: Uint8Array, at: number): number {
-  const scale = scaleOf(values, from, 4)
-  const inverse = scale === 0 ? 0 : 1 / scale
+function write4(values: Float32Array, from: number, inverse: number, codes: Uint8Array, at: number): void {
   const code = (i: number) => Math.min(15, values[from + i]! * inverse + 8.5)
   for (let i = 0; i < BLOCK; i += 2) codes[at + i / 2] = code(i) | (code(i + 1) << 4)
-  return scale
-}
-
-/** Returns the value of largest magnitude in the block that begins at `from`. */
-function extreme(values: Float32Array, from: number): number {
-  let most = 0
-  for (let i = from; i < from + BLOCK; i++) if (Math.abs(values[i]!) > Math.abs(most)) most = values[i]!
-  return most
 }

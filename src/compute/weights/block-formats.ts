@@ -1,3 +1,4 @@
+import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import { BLOCK, quantize } from '../decoder/weight-blocks.ts'
 
 /**
@@ -156,16 +157,22 @@ const eightBits: DecodeBlock = (blocks, at, into, to) => {
   for (let i = 0; i < 32; i++) into[to + i] = scale * blocks.getInt8(at + 2 + i)
 }
 
+/** Returns the bits of values in float16. Converting a whole array is several times as fast as `setFloat16`. */
+const halvesOf = (values: Float32Array): Uint16Array => new Uint16Array(new Float16Array(values).buffer)
+
 /**
  * Encodes Q8_0. It rounds as the inference decoder's `quantize` does, which therefore finds the same integers in such
  * blocks again.
  */
 const toEightBits = (values: Float32Array, into: DataView): void => {
   const { codes, scales } = quantize(values, { inputs: values.length, outputs: 1, transposed: true }, 8)
-  for (const [block, scale] of scales.entries()) {
-    into.setFloat16(34 * block, scale, true)
-    for (let i = 0; i < BLOCK; i++) into.setInt8(34 * block + 2 + i, codes[BLOCK * block + i]! - 128)
+  const [halves, words] = [halvesOf(scales), new Int32Array(codes.buffer)]
+  for (let block = 0; block < scales.length; block++) {
+    into.setUint16(34 * block, halves[block]!, true)
+    // Flipping a byte's highest bit subtracts 128, here from four codes at once.
+    for (let i = 0; i < 8; i++) into.setInt32(34 * block + 2 + 4 * i, words[8 * block + i]! ^ 0x80808080, true)
   }
+  freeBytes(codes)
 }
 
 /**
@@ -175,29 +182,26 @@ const toEightBits = (values: Float32Array, into: DataView): void => {
 const toNibbles = (values: Float32Array, into: DataView): void => {
   const { codes, scales } = quantize(values, { inputs: values.length, outputs: 1, transposed: true }, 4)
   const code = (i: number) => (codes[i >>> 1]! >>> (4 * (i & 1))) & 15
-  for (const [block, scale] of scales.entries()) {
-    into.setFloat16(18 * block, scale, true)
+  const halves = halvesOf(scales)
+  for (let block = 0; block < scales.length; block++) {
+    into.setUint16(18 * block, halves[block]!, true)
     for (let i = 0; i < 16; i++) {
       const low = BLOCK * block + i
       into.setUint8(18 * block + 2 + i, code(low) | (code(low + 16) << 4))
     }
   }
+  freeBytes(codes)
 }
 
 type ReadSingle = (blocks: DataView, at: number) => number
-type WriteSingle = (blocks: DataView, at: number, value: number) => void
 
-const single = (name: string, bytes: number, read: ReadSingle, write: WriteSingle): BlockFormat => ({
-  ...blocksOf(name, 1, bytes, (blocks, at, into, to) => {
+/** Returns a format with one value in a block, as in a typed array. Its encoder needs aligned bytes. */
+const single = (name: string, Values: typeof Float32Array | typeof Float16Array, read: ReadSingle): BlockFormat => ({
+  ...blocksOf(name, 1, Values.BYTES_PER_ELEMENT, (blocks, at, into, to) => {
     into[to] = read(blocks, at)
   }),
-  encode: (values, into) => {
-    for (let i = 0; i < values.length; i++) write(into, i * bytes, values[i]!)
-  },
+  encode: (values, into) => new Values(into.buffer as ArrayBuffer, into.byteOffset, values.length).set(values),
 })
-
-const float: WriteSingle = (blocks, at, value) => blocks.setFloat32(at, value, true)
-const toHalf: WriteSingle = (blocks, at, value) => blocks.setFloat16(at, value, true)
 
 /** Decodes BF16, which is the upper half of a float32. */
 const upperHalf: DecodeBlock = (blocks, at, into, to) => {
@@ -230,8 +234,8 @@ export const formatNumbers = { F32: 0, F16: 1, Q4_0: 2, Q8_0: 8, BF16: 30 } as c
 
 /** The formats that murmur reads, by their type numbers in a GGUF file. */
 export const blockFormats: Readonly<Record<number, BlockFormat>> = {
-  0: single('F32', 4, (blocks, at) => blocks.getFloat32(at, true), float),
-  1: single('F16', 2, half, toHalf),
+  0: single('F32', Float32Array, (blocks, at) => blocks.getFloat32(at, true)),
+  1: single('F16', Float16Array, half),
   2: { ...nibbles('Q4_0', { fifth: false, minimum: false }), encode: toNibbles },
   3: nibbles('Q4_1', { fifth: false, minimum: true }),
   6: nibbles('Q5_0', { fifth: true, minimum: false }),

@@ -30,11 +30,10 @@ export class StoredRows {
    */
   set(first: number, rows: Float32Array): void {
     const { columns } = this
-    for (let from = 0, row = first; from < rows.length; from += columns, row++) {
-      const { start, step } = this.#placeOf(row)
-      if (step === 1) this.#values.set(rows.subarray(from, from + columns), start)
-      else for (let i = 0; i < columns; i++) this.#values[start + i * step] = rows[from + i]!
-    }
+    const count = rows.length / columns
+    if (this.#order.kind === 'transposed')
+      transpose(rows, columns, this.#values.subarray(first), this.rows, [count, columns])
+    else for (let i = 0; i < count; i++) this.#rowOf(first + i).set(rows.subarray(i * columns, (i + 1) * columns))
   }
 
   /**
@@ -43,24 +42,34 @@ export class StoredRows {
    */
   get(first: number, into: Float32Array): void {
     const { columns } = this
-    for (let to = 0, row = first; to < into.length; to += columns, row++) {
-      const { start, step } = this.#placeOf(row)
-      if (step === 1) into.set(this.#values.subarray(start, start + columns), to)
-      else for (let i = 0; i < columns; i++) into[to + i] = this.#values[start + i * step]!
-    }
+    const count = into.length / columns
+    if (this.#order.kind === 'transposed')
+      transpose(this.#values.subarray(first), this.rows, into, columns, [columns, count])
+    else for (let i = 0; i < count; i++) into.set(this.#rowOf(first + i), i * columns)
   }
 
-  /** Returns where a row of the file starts among the model's values, and how far apart its elements are. */
-  #placeOf(row: number): { start: number; step: number } {
-    const { rows, columns } = this
-    switch (this.#order.kind) {
-      case 'same':
-        return { start: row * columns, step: 1 }
-      case 'transposed':
-        return { start: row, step: rows }
-      case 'pairs':
-        return { start: unpaired(row, this.#order.size) * columns, step: 1 }
-    }
+  /** Returns the model's values for a row of the file, unless it is transposed. */
+  #rowOf(row: number): Float32Array {
+    const own = this.#order.kind === 'pairs' ? unpaired(row, this.#order.size) : row
+    return this.#values.subarray(own * this.columns, (own + 1) * this.columns)
+  }
+}
+
+/** The rows that are transposed together. Their values fill a line of the processor's cache. */
+const BAND = 16
+
+/** Copies a matrix so that its rows become columns. Each step is the distance between two rows on its side. */
+function transpose(
+  from: Float32Array,
+  fromStep: number,
+  to: Float32Array,
+  toStep: number,
+  [rows, columns]: [number, number],
+): void {
+  for (let top = 0; top < rows; top += BAND) {
+    const end = Math.min(rows, top + BAND)
+    for (let column = 0; column < columns; column++)
+      for (let row = top; row < end; row++) to[column * toStep + row] = from[row * fromStep + column]!
   }
 }
 

@@ -1,4 +1,5 @@
 import { createReadStream } from 'node:fs'
+import { freeBytes } from '../bytes/raw-bytes.ts'
 import { startSha256 } from '../bytes/sha256.ts'
 
 /** Bytes read at a time. */
@@ -10,6 +11,7 @@ export async function hashFile(path: string, signal?: AbortSignal): Promise<stri
   for await (const chunk of createReadStream(path, { highWaterMark: CHUNK })) {
     signal?.throwIfAborted() // the stream's own signal would hide the reason
     hash.update(chunk)
+    freeBytes(chunk)
   }
   return hash.hex()
 }

@@ -1,5 +1,6 @@
 import { Dequantizer } from '../../compute/weights/dequantizer.ts'
 import { StoredRows } from '../../compute/weights/row-order.ts'
+import { freeBytes, rawBytes } from '../../core/bytes/raw-bytes.ts'
 import type { ReadableFile } from '../../core/files/readable-file.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
@@ -77,4 +78,6 @@ async function* chunksOf(
     dequantizer.expand(flat, bytes, some)
     yield { first, values: some }
   }
+  // V8 would collect the whole heap, with the tokenizer in it, after every 64 MB of buffers that are left to it.
+  for (const buffer of [bytes, rawBytes(values)]) freeBytes(buffer)
 }

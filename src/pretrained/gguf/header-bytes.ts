@@ -28,17 +28,18 @@ export interface DescribedTensor {
 
 const ARRAY = 9
 
-const fixed = (bytes: number, write: (view: DataView) => void): Uint8Array => {
-  const view = new DataView(new ArrayBuffer(bytes))
-  write(view)
-  return new Uint8Array(view.buffer)
+/** A header has a value for every token, so the bytes come from Node's pool of small buffers. */
+const fixed = (length: number, write: (bytes: Buffer) => void): Uint8Array => {
+  const bytes = Buffer.allocUnsafe(length)
+  write(bytes)
+  return bytes
 }
 
-const uint32 = (value: number) => fixed(4, view => view.setUint32(0, value, true))
-const uint64 = (value: number) => fixed(8, view => view.setBigUint64(0, BigInt(value), true))
+const uint32 = (value: number) => fixed(4, bytes => bytes.writeUInt32LE(value >>> 0))
+const uint64 = (value: number) => fixed(8, bytes => bytes.writeBigUInt64LE(BigInt(value)))
 
 function text(value: string): Uint8Array {
-  const bytes = Buffer.alloc(8 + Buffer.byteLength(value))
+  const bytes = Buffer.allocUnsafe(8 + Buffer.byteLength(value))
   bytes.writeBigUInt64LE(BigInt(bytes.length - 8))
   bytes.write(value, 8)
   return bytes
@@ -47,8 +48,8 @@ function text(value: string): Uint8Array {
 /** For each type of value, its GGUF number and the function that encodes it. */
 const types = {
   uint32: { number: 4, bytes: uint32 },
-  int32: { number: 5, bytes: (value: number) => fixed(4, view => view.setInt32(0, value, true)) },
-  float32: { number: 6, bytes: (value: number) => fixed(4, view => view.setFloat32(0, value, true)) },
+  int32: { number: 5, bytes: (value: number) => fixed(4, bytes => bytes.writeInt32LE(value | 0)) },
+  float32: { number: 6, bytes: (value: number) => fixed(4, bytes => bytes.writeFloatLE(value)) },
   boolean: { number: 7, bytes: (value: boolean) => Uint8Array.of(Number(value)) },
   string: { number: 8, bytes: text },
 }

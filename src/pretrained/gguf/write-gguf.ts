@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import type { BlockFormat } from '../../compute/weights/block-formats.ts'
 import type { StoredRows } from '../../compute/weights/row-order.ts'
+import { freeBytes, rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { failedTo } from '../../core/files/storage.ts'
 import type { StagedFiles } from '../staged-files.ts'
@@ -41,4 +42,5 @@ async function writeRows(file: FileHandle, rows: StoredRows, format: BlockFormat
     format.encode!(some, new DataView(blocks.buffer))
     await file.writeFile(blocks.subarray(0, (some.length / format.values) * format.bytes))
   }
+  for (const buffer of [blocks, rawBytes(values)]) freeBytes(buffer)
 }

@@ -1,5 +1,6 @@
 import type { ModelConfig } from '../../compute/models/registry.ts'
 import { type GgufWeightFormat, precisionOf } from '../../compute/weights/tensor-format.ts'
+import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import type { MurmurError } from '../../core/errors.ts'
 import { storageError } from '../../core/files/storage.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
@@ -132,6 +133,7 @@ export class Weights {
         if (!allFinite(values)) throw invalidCheckpoint(file, `tensor ${name} has values that are not finite`)
       }
     })
+    freeBytes(bytes)
   }
 
   /** Refuses a head that differs from the embedding, if the model ties the two. It would be lost silently. */

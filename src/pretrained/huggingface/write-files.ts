@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { blockFormats, formatNumbers } from '../../compute/weights/block-formats.ts'
+import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import { storageError } from '../../core/files/storage.ts'
 import { isGain } from '../architectures/architecture.ts'
 import { expertMetadata, type MayHoldExpert } from '../expert-mark.ts'
@@ -55,6 +56,7 @@ export async function* weightsFile(
 /** The number of values that are encoded at a time. */
 const CHUNK = 1 << 20
 
+/** Yields the values' bytes in chunks, each of which is freed when the next is asked for. */
 export function* encodeFloats(values: Float32Array, dtype: FloatDtype): Generator<Uint8Array> {
   const format = blockFormats[formatNumbers[FLOAT_DTYPES[dtype]]]!
   for (let at = 0; at < values.length; at += CHUNK) {
@@ -62,6 +64,7 @@ export function* encodeFloats(values: Float32Array, dtype: FloatDtype): Generato
     const bytes = new Uint8Array(some.length * format.bytes)
     format.encode!(some, new DataView(bytes.buffer))
     yield bytes
+    freeBytes(bytes)
   }
 }
 

@@ -40,3 +40,10 @@ for (const bits of [4, 8] as const) {
     t.true(restored(new Float32Array(values.length)).every(value => value === 0))
   })
 }
+
+test('of two largest magnitudes, the first decides the sign of a scale of 4 bits, as in llama.cpp', t => {
+  const blocks = new Float32Array(2 * BLOCK)
+  blocks.set([1, -4, 4])
+  blocks.set([4, -4], 2 * BLOCK - 2)
+  t.deepEqual([...quantize(blocks, { inputs: blocks.length, outputs: 1, transposed: true }, 4).scales], [0.5, -0.5])
+})
