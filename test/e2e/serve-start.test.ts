@@ -31,6 +31,6 @@ test('serving a pretrained model loads neither the network nor what only trainin
   await once(server, 'close')
 
   const imported = (thread: string, names: RegExp) => new Set(readFileSync(join(folder, thread), 'utf8').match(names))
-  t.deepEqual(imported('main', /^hono$|^@libp2p|algorithms\/registry|onnx-engine/gm), new Set(['hono']))
+  t.deepEqual(imported('main', /^hono$|^yaml$|^@libp2p|algorithms\/registry|onnx-engine/gm), new Set(['hono']))
   t.deepEqual(imported('decoder', /^(onnxruntime-node|@tensorflow|zod)/gm), new Set(['onnxruntime-node']))
 })

@@ -36,12 +36,15 @@ export async function openThread(
   const elsewhere: LentBlocks[] = []
   calls.serve({ run: (index: number, step: BlockStep) => elsewhere[index]!.run(step) })
   try {
+    let leavesFloats = false
     for await (const piece of pieces) {
       const sent = 'elsewhere' in piece ? { elsewhere: elsewhere.push(piece.elsewhere) - 1 } : piece
       await abortable(calls.call('take', sent), signal)
-      await abortable(calls.call('collectGarbage'), signal)
+      // Weights that are read from a file leave nothing to collect, and collecting would only delay the start.
+      leavesFloats = !('open' in piece && piece.open.decoder.file)
+      if (leavesFloats) await abortable(calls.call('collectGarbage'), signal)
     }
-    setImmediate(collectGarbage) // By then nothing here refers to the last piece.
+    if (leavesFloats) setImmediate(collectGarbage) // By then nothing here refers to the last piece.
     return { calls, close }
   } catch (error) {
     await close()

@@ -11,7 +11,6 @@ import { failedTo, ignoreErrno, isErrno, makeDirectory, storageError, syncDirect
 import { checkTag } from '../../core/stored-formats.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { storedYaml } from '../specification/stored-yaml.ts'
 
 /** The run directory's folder of earlier rounds. Each round in it is a run directory without keys. */
 export const ROUNDS = 'rounds'
@@ -221,6 +220,8 @@ export class RunDirectory {
   }
 
   async #write(specification: RunSpecification): Promise<void> {
+    // Commands that only use a model need this file too, and would load the 72 modules of `yaml` for nothing.
+    const { storedYaml } = await import('../specification/stored-yaml.ts')
     try {
       const text = storedYaml(specification)
       await replaceFile(this.paths.specification, temporary => writeFile(temporary, text, { flush: true }))
