@@ -2,11 +2,11 @@
  * Starts a server with OpenAI's API, and measures requests in its CPU seconds, so that other load matters little. Needs Linux.
  * `node experiments/inference/serving-cost.ts <port on loopback> <command of the server...>`
  */
-import { spawn } from 'node:child_process'
-import { globSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
+import { Watched } from '../waits/watched.ts'
 
-const [port, command, ...flags] = process.argv.slice(2)
+const [port, ...command] = process.argv.slice(2)
 const url = `http://127.0.0.1:${port}/v1`
 const book = readFileSync(new URL('../../texts/moby-dick/chapter-054.txt', import.meta.url), 'utf8')
 const passage = (index: number, characters: number): string => book.slice(4000 * index).slice(0, characters)
@@ -15,26 +15,9 @@ const chat = (system: string, question: string) => [
   { role: 'user', content: question },
 ]
 
-using server = spawn(command!, flags, { stdio: 'ignore' })
-
-/** With its children. */
-function cpuSeconds(pid = String(server.pid)): number {
-  const ticks = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ').slice(11, 15)
-  const children = globSync(`/proc/${pid}/task/*/children`).flatMap(
-    path => readFileSync(path, 'utf8').match(/\d+/g) ?? [],
-  )
-  return [...ticks.map(each => Number(each) / 100), ...children.map(cpuSeconds)].reduce((a, b) => a + b)
-}
-
-async function modelName(): Promise<string> {
-  for (let tries = 0; tries < 1200 && server.exitCode === null; tries++, await setTimeout(250)) {
-    const response = await fetch(`${url}/models`).catch(() => undefined)
-    if (response?.ok) return ((await response.json()) as { data: { id: string }[] }).data[0]!.id
-  }
-  throw new Error('The server has not started')
-}
-
-const model = await modelName()
+await using server = new Watched(command)
+const cpuSeconds = (): number => server.cost.cpu
+const model = await server.servedModel(url)
 
 async function ask(messages: object[], tokens = 1, signal?: AbortSignal) {
   const before = cpuSeconds()
