@@ -1,3 +1,4 @@
+import { pooledBytes } from '../core/bytes/copy-bytes.ts'
 import { asError, MurmurError } from '../core/errors.ts'
 import { abortable } from '../core/time/deadline.ts'
 import { type ByteStream, channelBroken } from './byte-stream.ts'
@@ -49,24 +50,23 @@ export class FramedChannel implements Channel {
     await this.#write([framed(message)], signal)
   }
 
-  async sendBulk(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    await this.#write(source, signal)
+  sendBulk(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
+    return this.#write(source, signal)
   }
 
   async receive(signal: AbortSignal): Promise<Uint8Array> {
     for (;;) {
       const prefix = this.#peekPrefix()
       if (prefix && this.#unreadLength >= prefix.bytes + prefix.length) {
-        this.#take(prefix.bytes)
-        return this.#take(prefix.length)
+        return this.#take(prefix.bytes + prefix.length).subarray(prefix.bytes)
       }
-      await this.#fill(signal)
+      this.#add(await this.#stream.read(signal))
     }
   }
 
   async *receiveBulk(length: number, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     for (let left = length; left > 0; ) {
-      if (this.#unreadLength === 0) await this.#fill(signal)
+      if (this.#unreadLength === 0) this.#add(await this.#stream.read(signal))
       const chunk = this.#unread[0]!
       const piece = this.#take(Math.min(left, chunk.byteLength))
       left -= piece.byteLength
@@ -76,7 +76,7 @@ export class FramedChannel implements Channel {
 
   async receiveEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
     const pulled = this.#stream.readEach ? Math.min(length, this.#unreadLength) : length
-    for await (const chunk of this.receiveBulk(pulled, signal)) take(chunk)
+    if (pulled > 0) for await (const chunk of this.receiveBulk(pulled, signal)) take(chunk)
     if (pulled === length) return
     const end = this.#received + length - pulled
     const count: TakeChunk = chunk => {
@@ -101,7 +101,8 @@ export class FramedChannel implements Channel {
     if (this.#sending) throw new Error('Expected one `send` or `sendBulk` of a channel at a time')
     this.#sending = true
     try {
-      await abortable(this.#stream.write(this.#counted(source), signal), signal)
+      const counted = Symbol.iterator in source ? this.#counted(source) : this.#countedLater(source)
+      await abortable(this.#stream.write(counted, signal), signal)
     } catch (error) {
       // Half a frame may have left: the other side could no longer make sense of what follows.
       this.#stream.abort(asError(error))
@@ -111,15 +112,22 @@ export class FramedChannel implements Channel {
     }
   }
 
-  async *#counted(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  /** Counts chunks that are at hand. An asynchronous generator would cost several promises for each. */
+  *#counted(source: Iterable<Uint8Array>): Generator<Uint8Array> {
+    for (const chunk of source) {
+      this.#sent += chunk.byteLength
+      yield chunk
+    }
+  }
+
+  async *#countedLater(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of source) {
       this.#sent += chunk.byteLength
       yield chunk
     }
   }
 
-  async #fill(signal: AbortSignal): Promise<void> {
-    const chunk = await this.#stream.read(signal)
+  #add(chunk: Uint8Array | undefined): void {
     if (!chunk) throw this.#endedEarly()
     this.#unread.push(chunk)
     this.#unreadLength += chunk.byteLength
@@ -135,7 +143,7 @@ export class FramedChannel implements Channel {
     let length = 0
     let bytes = 0
     for (const chunk of this.#unread) {
-      for (const byte of chunk.subarray(0, MAX_PREFIX_BYTES)) {
+      for (const byte of chunk) {
         length |= (byte & 0x7f) << (7 * bytes)
         bytes += 1
         const last = byte < 0x80
@@ -184,7 +192,7 @@ function framed(message: Uint8Array): Uint8Array {
   let rest = message.byteLength
   for (; rest >= 0x80; rest >>>= 7) prefix.push((rest & 0x7f) | 0x80)
   prefix.push(rest)
-  const frame = new Uint8Array(prefix.length + message.byteLength)
+  const frame = pooledBytes(prefix.length + message.byteLength)
   frame.set(prefix)
   frame.set(message, prefix.length)
   return frame

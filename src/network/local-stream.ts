@@ -1,7 +1,9 @@
+import { copyBytes, pooledBytes } from '../core/bytes/copy-bytes.ts'
+import { freeBytes } from '../core/bytes/raw-bytes.ts'
 import { abortable } from '../core/time/deadline.ts'
 import { type ByteStream, channelBroken } from './byte-stream.ts'
 import { ReceivedBytes } from './received-bytes.ts'
-import type { PeerId } from './transport.ts'
+import type { PeerId, TakeChunk } from './transport.ts'
 
 /** Bytes that are under way or unread at which the writer waits, and the most that is handed to the wire at a time. */
 const WINDOW_BYTES = 256 * 1024
@@ -41,6 +43,7 @@ export function localStream(near: PeerId, far: PeerId, there: Wire, back: Wire):
 }
 
 class End implements LocalEnd {
+  readonly copiesChunks = true
   readonly #peer: PeerId
   readonly #wire: Wire
   readonly #received: ReceivedBytes
@@ -70,18 +73,32 @@ class End implements LocalEnd {
   }
 
   async write(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
-    for await (const chunk of source) {
+    if (!(Symbol.iterator in source)) {
+      for await (const chunk of source) await this.write([chunk], signal)
+      return
+    }
+    for (const chunk of source) {
       for (let at = 0; at < chunk.byteLength; at += CHUNK_BYTES) {
-        await this.#waitWhile(() => this.#isFull(), signal)
+        while (this.#isFull() && !this.#failure) await this.#untilRoom(signal)
+        this.#requireUsable(signal)
         if (this.#closed) throw channelBroken(this.#peer, 'is closed for writing')
-        this.#send(chunk.slice(at, at + CHUNK_BYTES))
-        await this.#waitWhile(() => this.#underWay > this.#wire.buffer, signal)
+        this.#send(chunk.byteLength > CHUNK_BYTES ? chunk.subarray(at, at + CHUNK_BYTES) : chunk)
+        while (this.#underWay > this.#wire.buffer && !this.#failure) await this.#untilRoom(signal)
+        this.#requireUsable(signal)
       }
     }
   }
 
   read(signal: AbortSignal): Promise<Uint8Array | undefined> {
     return this.#received.read(signal)
+  }
+
+  readEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
+    const takeAndFree: TakeChunk = chunk => {
+      take(chunk)
+      freeBytes(chunk)
+    }
+    return this.#received.readEach(length, takeAndFree, signal)
   }
 
   async close(): Promise<void> {
@@ -110,11 +127,12 @@ class End implements LocalEnd {
     this.#whenOver = listener
   }
 
-  async #waitWhile(full: () => boolean, signal: AbortSignal): Promise<void> {
-    while (full() && !this.#failure) {
-      this.#room = Promise.withResolvers()
-      await abortable(this.#room.promise, signal)
-    }
+  #untilRoom(signal: AbortSignal): Promise<void> {
+    this.#room = Promise.withResolvers()
+    return abortable(this.#room.promise, signal)
+  }
+
+  #requireUsable(signal: AbortSignal): void {
     signal.throwIfAborted()
     if (this.#failure) throw this.#failure
   }
@@ -124,7 +142,9 @@ class End implements LocalEnd {
     return this.#underWay + unread >= WINDOW_BYTES + this.#wire.buffer
   }
 
-  #send(piece: Uint8Array): void {
+  #send(bytes: Uint8Array): void {
+    const piece = pooledBytes(bytes.byteLength)
+    copyBytes(piece, 0, bytes)
     this.#underWay += piece.byteLength
     this.#wire.carry(piece.byteLength, () => {
       this.#underWay -= piece.byteLength

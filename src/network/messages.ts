@@ -1,16 +1,16 @@
 import type * as z from 'zod'
+import { pooledText } from '../core/bytes/copy-bytes.ts'
 import { MurmurError } from '../core/errors.ts'
 import type { Channel } from './transport.ts'
 
-const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
 /**
  * Sends a control message as JSON. What arrives is untrusted: the channel bounds its size (`MAX_MESSAGE_BYTES`), a
  * schema its content. A protocol's version is part of its name; the first message of a stream may carry a finer one.
  */
-export async function sendMessage(channel: Channel, content: object, signal: AbortSignal): Promise<void> {
-  await channel.send(encoder.encode(JSON.stringify(content)), signal)
+export function sendMessage(channel: Channel, content: object, signal: AbortSignal): Promise<void> {
+  return channel.send(pooledText(JSON.stringify(content)), signal)
 }
 
 /** The most characters quoted from a schema's complaint, which names unknown keys as the peer sent them. */

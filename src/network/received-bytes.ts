@@ -37,11 +37,12 @@ export class ReceivedBytes {
 
   /** Adds a chunk that has arrived. Returns whether any of it is stored for the reader. */
   push(chunk: Uint8Array): boolean {
-    if (chunk.byteLength === 0 || this.#error || this.#ended) return false
+    const { byteLength } = chunk // the sink may free the chunk
+    if (byteLength === 0 || this.#error || this.#ended) return false
     const poured = this.#sink ? this.#pour(chunk, this.#sink) : 0
-    if (poured === chunk.byteLength) return false
+    if (poured === byteLength) return false
     this.#chunks.push(poured > 0 ? chunk.subarray(poured) : chunk)
-    this.#length += chunk.byteLength - poured
+    this.#length += byteLength - poured
     this.#arrival?.resolve()
     return true
   }
@@ -82,7 +83,8 @@ export class ReceivedBytes {
     signal.throwIfAborted()
     if (this.#error) throw this.#error
     if (length === 0) return
-    const sink = { ...Promise.withResolvers<void>(), take, missing: length }
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const sink = { promise, resolve, reject, take, missing: length }
     this.#sink = sink
     while (this.#sink && this.#chunks.length > 0) {
       const chunk = this.#chunks.shift()!

@@ -18,18 +18,26 @@ export const float32: Codec = {
   lossless: true,
   encodedLength: count => count * 4,
   *encode(values) {
-    requireLittleEndian()
-    for (let at = 0; at < values.length; at += CHUNK_VALUES) {
-      const part = values.subarray(at, at + CHUNK_VALUES)
-      requireFinite(part, at)
-      yield unsharedCopy(rawBytes(part))
-    }
+    for (const view of float32Views(values)) yield unsharedCopy(view)
   },
   decoder(into, errorBounds) {
     requireLittleEndian()
     errorBounds?.fill(0)
     return new Float32Decoder(into)
   },
+}
+
+/**
+ * Yields the chunks of `float32` as views of the values, for a reader that copies them anyway.
+ * @throws MurmurError `VALUES_INVALID`
+ */
+export function* float32Views(values: Float32Array): Generator<Uint8Array> {
+  requireLittleEndian()
+  for (let at = 0; at < values.length; at += CHUNK_VALUES) {
+    const part = values.subarray(at, at + CHUNK_VALUES)
+    requireFinite(part, at)
+    yield rawBytes(part)
+  }
 }
 
 class Float32Decoder implements Decoder {

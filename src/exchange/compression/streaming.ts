@@ -3,6 +3,7 @@ import { isErrorCode } from '../../core/errors.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { type Channel, receiveChunks } from '../../network/transport.ts'
 import type { Encoding } from './codec.ts'
+import { float32, float32Views } from './float32.ts'
 
 /** The bytes sent between two turns of the event loop, which is about a millisecond of coding. */
 const BYTES_PER_TURN = 256 * 1024
@@ -17,34 +18,51 @@ export async function sendValues(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  await sendChunks(channel, encoding.encode(values), clock, signal)
+  const chunks = whileWanted(channel.copiesChunks ? lentChunks(encoding, values) : encoding.encode(values), signal)
+  const isShort = encoding.encodedLength(values.length) < BYTES_PER_TURN
+  await channel.sendBulk(isShort ? chunks : paced(chunks, clock), signal)
 }
 
-/**
- * Sends chunks, and lets the event loop turn now and then, so that coding a large vector never stalls the network. It
- * makes no chunk once the signal has fired, since the buffers may belong to the next exchange by then. It frees the
- * chunks that the channel has copied: see `freeBytes`.
- */
+/** Encodes values for a reader that is done with each chunk when it asks for the next. */
+export function lentChunks(encoding: Encoding, values: Float32Array): Iterable<Uint8Array> {
+  return encoding === float32 ? float32Views(values) : freed(encoding.encode(values))
+}
+
+/** Sends chunks, and frees those that the channel has copied: see `freeBytes`. */
 export async function sendChunks(
   channel: BulkSender,
   chunks: Iterable<Uint8Array>,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
-  async function* paced(): AsyncGenerator<Uint8Array> {
-    let bytes = 0
-    for (const chunk of chunks) {
-      bytes += chunk.length
-      yield chunk
-      if (channel.copiesChunks) freeBytes(chunk)
-      if (bytes >= BYTES_PER_TURN) {
-        bytes = 0
-        await clock.turn()
-      }
-      signal.throwIfAborted()
-    }
+  await channel.sendBulk(paced(whileWanted(channel.copiesChunks ? freed(chunks) : chunks, signal), clock), signal)
+}
+
+function* freed(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
+  for (const chunk of chunks) {
+    yield chunk
+    freeBytes(chunk)
   }
-  await channel.sendBulk(paced(), signal)
+}
+
+/** Makes no chunk once the signal has fired, since the buffers may belong to the next exchange by then. */
+function* whileWanted(chunks: Iterable<Uint8Array>, signal: AbortSignal): Generator<Uint8Array> {
+  for (const chunk of chunks) {
+    yield chunk
+    signal.throwIfAborted()
+  }
+}
+
+/** Lets the event loop turn now and then, so that coding a large vector never stalls the network. */
+async function* paced(chunks: Iterable<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
+  let bytes = 0
+  for (const chunk of chunks) {
+    bytes += chunk.length
+    yield chunk
+    if (bytes < BYTES_PER_TURN) continue
+    bytes = 0
+    await clock.turn()
+  }
 }
 
 /**

@@ -1,6 +1,6 @@
-import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import type { Encoding } from './codec.ts'
 import { type CodecId, codecs, type NamedCodec } from './codecs.ts'
+import { lentChunks } from './streaming.ts'
 
 /** An encoding and the name by which two peers know that they mean the same one, its settings included. */
 export interface WireFormat {
@@ -16,10 +16,7 @@ export function wireFormat(codec: CodecId | NamedCodec): NamedCodec {
 /** Fills `into`, which may be `values`, with what a receiver of `values` decodes. @throws MurmurError `VALUES_INVALID` */
 export function decodeAsReceived({ encoding }: WireFormat, values: Float32Array, into: Float32Array): void {
   const decoder = encoding.decoder(into)
-  for (const chunk of encoding.encode(values)) {
-    decoder.write(chunk)
-    freeBytes(chunk)
-  }
+  for (const chunk of lentChunks(encoding, values)) decoder.write(chunk)
   decoder.end()
 }
 

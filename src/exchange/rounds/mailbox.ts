@@ -236,6 +236,9 @@ export class Mailbox {
    */
   async #requestFor(from: PeerId, header: MessageHeader, signal: AbortSignal): Promise<Request | undefined> {
     const key = keyOf(from, header)
+    // A deadline costs more than the rest of a small message, and is needless if the request is there.
+    const waiting = header.round >= this.#round && this.#requests.get(key)
+    if (waiting) return requireMatch(waiting, header)
     return await withDeadline(
       this.#init.stall ?? this.#components.clock,
       this.#init.patience,

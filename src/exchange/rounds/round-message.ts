@@ -51,28 +51,24 @@ export const ROUND_PROTOCOL = declareProtocol({
 
 export type Answer = z.infer<typeof answer>
 
-export async function sendHeader(
+export function sendHeader(
   channel: Channel,
   header: Omit<MessageHeader, 'version'>,
   signal: AbortSignal,
 ): Promise<void> {
-  await sendMessage(channel, { version: VERSION, ...header }, signal)
+  return sendMessage(channel, { version: VERSION, ...header }, signal)
 }
 
 /** @throws MurmurError `MESSAGE_INVALID` */
-export async function receiveHeader(channel: Channel, signal: AbortSignal): Promise<MessageHeader> {
-  return await receiveMessage(channel, messageHeader, signal)
+export function receiveHeader(channel: Channel, signal: AbortSignal): Promise<MessageHeader> {
+  return receiveMessage(channel, messageHeader, signal)
 }
 
-export async function sendAnswer(
-  channel: Channel,
-  content: Omit<Answer, 'version'>,
-  signal: AbortSignal,
-): Promise<void> {
-  await sendMessage(channel, { version: VERSION, ...content }, signal)
+export function sendAnswer(channel: Channel, content: Omit<Answer, 'version'>, signal: AbortSignal): Promise<void> {
+  return sendMessage(channel, { version: VERSION, ...content }, signal)
 }
 
 /** @throws MurmurError `MESSAGE_INVALID` */
-export async function receiveAnswer(channel: Channel, signal: AbortSignal): Promise<Answer> {
-  return await receiveMessage(channel, answer, signal)
+export function receiveAnswer(channel: Channel, signal: AbortSignal): Promise<Answer> {
+  return receiveMessage(channel, answer, signal)
 }

@@ -11,12 +11,11 @@ export function abortableClock(clock: Clock, dead: AbortSignal): Clock {
 }
 
 /** Settles as the promise does, unless the signal has fired by then. */
-export async function outlived<T>(promise: Promise<T>, dead: AbortSignal): Promise<T> {
-  try {
-    const value = await promise
-    if (!dead.aborted) return value
-  } catch (error) {
-    if (!dead.aborted) throw error
-  }
-  return await new Promise<T>(() => {})
+export function outlived<T>(promise: Promise<T>, dead: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    promise.then(
+      value => dead.aborted || resolve(value),
+      error => dead.aborted || reject(error),
+    )
+  })
 }

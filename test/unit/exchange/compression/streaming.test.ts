@@ -2,7 +2,7 @@ import test from 'ava'
 import { systemClock } from '../../../../src/core/time/clock.ts'
 import { float32 } from '../../../../src/exchange/compression/float32.ts'
 import { sendChunks, sendValues } from '../../../../src/exchange/compression/streaming.ts'
-import { encodeOnce, wireFormat } from '../../../../src/exchange/compression/wire-format.ts'
+import { decodeAsReceived, encodeOnce, wireFormat } from '../../../../src/exchange/compression/wire-format.ts'
 import type { Channel } from '../../../../src/network/transport.ts'
 
 const never = new AbortController().signal
@@ -42,5 +42,16 @@ test('values that were encoded once reach each of several receivers', async t =>
   for (const channel of [sink(true), sink(true)]) {
     await sendValues(channel, encoding, values, systemClock, never)
     t.deepEqual(channel.bytes(), [...float32.encode(values).next().value])
+  }
+})
+
+test('sending and decoding as received leave the values intact, and a channel that keeps chunks gets copies', async t => {
+  for (const copies of [true, false]) {
+    const [channel, values] = [sink(copies), Float32Array.of(1, 2, 3)]
+    await sendValues(channel, float32, values, systemClock, never)
+    decodeAsReceived(wireFormat('float32'), values, values)
+    t.deepEqual(values, Float32Array.of(1, 2, 3))
+    values.fill(0)
+    t.deepEqual(new Float32Array(Uint8Array.from(channel.bytes()).buffer), Float32Array.of(1, 2, 3))
   }
 })
