@@ -1,5 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { median } from '../../core/math/median.ts'
+import { copyVector } from '../../core/vectors/vector.ts'
 import { requireFinite } from '../aggregation/plausible.ts'
 import type { LastStep, SavedOuterState } from '../averager.ts'
 import { fingerprint } from '../rounds/fingerprint.ts'
@@ -30,12 +31,12 @@ export class SiteState {
   }
 
   commit(): void {
-    for (const { vector, copy } of this.#pieces) copy.set(vector)
+    for (const { vector, copy } of this.#pieces) copyVector(copy, vector)
   }
 
   /** Undoes what the rule has changed since the last commit. */
   revert(): void {
-    for (const { vector, copy } of this.#pieces) vector.set(copy)
+    for (const { vector, copy } of this.#pieces) copyVector(vector, copy)
   }
 
   restore(saved: Float32Array): void {

@@ -55,6 +55,9 @@ export interface GroupMean {
   commit(): void
 }
 
+/** The hash of each list of members, which usually serves many rounds. */
+const hashes = new WeakMap<readonly PeerId[], string>()
+
 /**
  * @param over ends the round: what waits fails with the signal's reason
  * @param onSent called with each message that left: its receiver, and a promise of whether it arrived
@@ -66,7 +69,8 @@ export function peerGroup(
   onSent: (to: PeerId, sent: Promise<SentMessage>) => void,
 ): PeerGroup {
   const { round, members } = description
-  const group = sha256Of(members.join('\n')).slice(0, 32)
+  const group = hashes.get(members) ?? sha256Of(members.join('\n')).slice(0, 32)
+  hashes.set(members, group)
   const { signal } = over
   return {
     ...description,

@@ -117,6 +117,9 @@ export class Rounds {
   readonly #partners = new Set<string>()
   /** Bytes from and to each peer since its last event. Bytes confirmed late are reported with the next round of the two. */
   readonly #bytes = new Map<string, { sent: number; received: number }>()
+  #combined: { signal: AbortSignal; either: AbortSignal } | undefined
+  /** The last attempt's members. While the array stays the same, so does all that was derived from it. */
+  #group: { others: readonly string[]; members: readonly string[] } | undefined
   #current: Attempt | undefined
   /** The last round, if this peer completed it. */
   #completed: CompletedRound | undefined
@@ -175,10 +178,17 @@ export class Rounds {
     const completed = this.#completed
     if (!completed) return
     this.#completed = undefined
-    const cancelled = AbortSignal.any([signal, this.#stopping.signal])
+    const cancelled = this.#orStopping(signal)
     await settledDeadline(this.#components.clock, this.#longestWaitMs, 'the end of a round', cancelled, inner =>
       completed.drain(inner),
     ).catch(discard('waiting for slower members'))
+  }
+
+  /** Combines a signal with this peer's stopping. That is slow in Node, and one signal usually serves many rounds. */
+  #orStopping(signal: AbortSignal): AbortSignal {
+    if (this.#combined?.signal !== signal)
+      this.#combined = { signal, either: AbortSignal.any([signal, this.#stopping.signal]) }
+    return this.#combined.either
   }
 
   get #longestWaitMs(): number {
@@ -218,7 +228,7 @@ export class Rounds {
     this.#disputes.repeat()
     this.#stall.beginRound(this.#mailbox.bytesTaken)
     this.#stragglers?.beginRound(begun - this.#ended, this.#components.others())
-    const cancelled = AbortSignal.any([signal, this.#stopping.signal])
+    const cancelled = this.#orStopping(signal)
     let outcome: ExchangeOutcome
     try {
       outcome = await settledDeadline(this.#stall, this.#init.timeout, 'a round', cancelled, inner =>
@@ -269,7 +279,8 @@ export class Rounds {
     signal: AbortSignal,
   ): Promise<Error | undefined> {
     const { transport, clock, aggregate = mean } = this.#components
-    const members = [transport.id, ...others].sort()
+    if (this.#group?.others !== others) this.#group = { others, members: [transport.id, ...others].sort() }
+    const { members } = this.#group
     const round = this.#next
     this.#mailbox.enter(round, others)
     const over = new AbortController()
@@ -472,8 +483,8 @@ export class Rounds {
       )
     }
     this.#partners.clear()
-    const others = new Set(this.#others())
-    for (const peer of this.#bytes.keys()) if (!others.has(peer)) this.#bytes.delete(peer)
+    const others = this.#others()
+    for (const peer of this.#bytes.keys()) if (!others.includes(peer)) this.#bytes.delete(peer)
   }
 }
 

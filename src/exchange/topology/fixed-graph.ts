@@ -5,11 +5,15 @@ export type Edge = readonly [number, number]
 
 /** An undirected graph that depends only on the number of peers, with Metropolis-Hastings weights. */
 export function fixedGraph(edgesOf: (peers: number) => readonly Edge[]): TopologyParts {
+  return fixedSharing(peers => metropolisHastings(adjacency(peers, edgesOf(peers)).map(others => [...others])))
+}
+
+/** Weights that depend only on the number of peers, and are computed again only when that changes. */
+export function fixedSharing(sharingOf: (peers: number) => Sharing): TopologyParts {
   let last: Sharing | undefined
   return {
     mixing({ length }) {
-      if (last?.shares.length !== length)
-        last = metropolisHastings(adjacency(length, edgesOf(length)).map(others => [...others]))
+      if (last?.shares.length !== length) last = sharingOf(length)
       return last
     },
   }

@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { settings } from '../../core/settings/setting.ts'
-import { type Edge, fixedGraph } from './fixed-graph.ts'
+import { type Edge, fixedGraph, fixedSharing } from './fixed-graph.ts'
 import { type Grouping, metropolisHastings, type Sharing } from './mixing.ts'
 import type { TopologyParts } from './topology.ts'
 
@@ -26,7 +26,7 @@ export const ring = configurable(
     },
     {},
   ),
-  () => (): TopologyParts => ({ mixing: ({ length }) => bothNeighbours(length) }),
+  () => () => fixedSharing(bothNeighbours),
 )
 
 /**

@@ -50,9 +50,10 @@ export function circulant(n: number, distances: readonly number[]): Sharing {
 /** What this rank receives, by sender: its row of W without the diagonal. */
 export function rowOf(mixing: Mixing, rank: number): { from: number; weight: number }[] {
   if ('groups' in mixing) return columnOf(mixing, rank).map(({ to, weight }) => ({ from: to, weight }))
-  return mixing.shares.flatMap((shares, from) =>
-    shares.filter(({ to }) => to === rank).map(({ weight }) => ({ from, weight })),
-  )
+  const row: { from: number; weight: number }[] = []
+  for (const [from, shares] of mixing.shares.entries())
+    for (const { to, weight } of shares) if (to === rank) row.push({ from, weight })
+  return row
 }
 
 /** What this rank sends, by receiver: its column of W without the diagonal. */
