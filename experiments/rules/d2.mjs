@@ -7,10 +7,12 @@ export function averager(components, { every, timeout, options }) {
   const { topology = 'ring' } = options
   return synchronousAverager(components, { every, timeout }, allocate => {
     // The correction is the last round's result minus the parameters that the site brought to it.
-    const [correction, mixed] = [allocate(), allocate()]
+    const vectors = { correction: allocate(), mixed: allocate() }
     return {
-      siteState: { correction },
+      siteState: { correction: vectors.correction },
       async mix(group, values) {
+        // Loops run twice as fast on local variables as on those of an enclosing function.
+        const { correction, mixed } = vectors
         for (let i = 0; i < values.length; i++) mixed[i] = values[i] + correction[i]
         await group.gossip(topology, mixed)
         // D² needs a matrix without very negative eigenvalues, which (I + W) / 2 is on every graph.

@@ -7,11 +7,14 @@ export function averager(components, { every, timeout, options }) {
   const { topology = 'ring', codec = 'float32' } = options
   return synchronousAverager(components, { every, timeout }, allocate => {
     // The correction is W y - previous g. The sites' corrections add up to 0, as long as the same sites take part.
-    const [before, correction, gradient, tracker] = [allocate(), allocate(), allocate(), allocate()]
+    const siteState = { before: allocate(), correction: allocate() }
+    const scratch = [allocate(), allocate()]
     return {
-      siteState: { before, correction },
-      begin: values => before.set(values),
+      siteState,
+      begin: values => siteState.before.set(values),
       async mix(group, values) {
+        const { before, correction } = siteState
+        const [gradient, tracker] = scratch
         // Where a loop reports no rate, the gradient is in units of steps, which is the same at a constant rate.
         const rate = Number.isNaN(group.learningRate) ? 1 : group.learningRate
         for (let i = 0; i < values.length; i++) {
