@@ -67,11 +67,10 @@ class OnnxSession implements BindableSession {
 
   /** Tensors over the memory of some values. */
   #tensors(values: ReadonlyMap<string, Value>, memory: Bindings): Record<string, Tensor> {
-    return Object.fromEntries(
-      [...values].flatMap(([name, { shape }]) =>
-        memory[name] ? [[name, hostTensor(this.#runtime, name, memory[name], shape)]] : [],
-      ),
-    )
+    const tensors: Record<string, Tensor> = {}
+    for (const [name, { shape }] of values)
+      if (memory[name]) tensors[name] = hostTensor(this.#runtime, name, memory[name], shape)
+    return tensors
   }
 
   async release(): Promise<void> {

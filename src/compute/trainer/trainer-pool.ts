@@ -194,13 +194,15 @@ export class TrainerPool {
   ): Promise<Measurement> {
     const parts: Measurement[] = []
     const weights: number[] = []
-    for (const { batch, size } of batches) {
-      const { inputs, expert } = fromBatch(batch)
-      const parameters = parametersOf(expert)
-      if (!parameters) continue
-      parts.push(await this.#graph.evaluate(parameters, inputs, size === this.#config.batch ? undefined : size))
-      weights.push(batchWeight(batch, this.tokensPerStep) * (size ?? 1))
-    }
+    await this.#graph.evaluating(async evaluate => {
+      for (const { batch, size } of batches) {
+        const { inputs, expert } = fromBatch(batch)
+        const parameters = parametersOf(expert)
+        if (!parameters) continue
+        parts.push(await evaluate(parameters, inputs, size === this.#config.batch ? undefined : size))
+        weights.push(batchWeight(batch, this.tokensPerStep) * (size ?? 1))
+      }
+    })
     return meanMeasurement(parts, weights)
   }
 
@@ -224,6 +226,9 @@ function trainingMemory(
   const [parameters, gradients] = [arena.floats(layout.length), arena.floats(layout.length)]
   return { layout, parameters, gradients, trains, feedback: mixtureOf(config.model)?.feedback }
 }
+
+/** @param size the batch's rows, if the graph was compiled for another number */
+type Evaluate = (parameters: Float32Array, batch: Batch, size?: number) => Promise<Measurement>
 
 /** One graph for many parameter vectors, which use its memory one after the other. */
 class SharedGraph {
@@ -291,19 +296,23 @@ class SharedGraph {
           }
           return loss
         }),
-      evaluate: batch => this.evaluate(parameters, batch),
+      evaluate: batch => this.evaluating(evaluate => evaluate(parameters, batch)),
       orthogonalize: (...vector) => this.#inTurn(() => this.#graph.orthogonalize(...vector)),
       release: async () => {}, // the pool releases the graph
     }
   }
 
-  /** @param size the batch's rows, if the graph was compiled for another number */
-  evaluate(parameters: Float32Array, batch: Batch, size?: number): Promise<Measurement> {
-    return this.#inTurn(async () => {
-      const graph = size === undefined ? this.#graph : await this.#evaluationFor(size)
-      copyVector(this.#memory.parameters, parameters)
-      return await graph.evaluate(batch)
-    })
+  /** Lends the graph to a task for one turn, in which successive batches share one copy of their parameters. */
+  evaluating<T>(task: (evaluate: Evaluate) => Promise<T>): Promise<T> {
+    let copied: Float32Array | undefined
+    return this.#inTurn(() =>
+      task(async (parameters, batch, size) => {
+        const graph = size === undefined ? this.#graph : await this.#evaluationFor(size)
+        if (parameters !== copied) copyVector(this.#memory.parameters, parameters)
+        copied = parameters
+        return await graph.evaluate(batch)
+      }),
+    )
   }
 
   async #evaluationFor(batchSize: number): Promise<EvaluationSession> {

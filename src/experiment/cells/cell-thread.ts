@@ -8,11 +8,17 @@ import type { CellOutcome } from './outcome.ts'
 import type { CellInit, CellRunInit, CellRunner } from './run-cell.ts'
 
 /**
+ * The bytes that this process may take before garbage is collected between cells. A collection while no peer exists
+ * also discards the code that V8 has optimized for their objects, which makes the next cell a fifth slower.
+ */
+const SPARE_MEMORY = memoryLimit() / 8
+
+/**
  * The bytes that a thread may retain after a cell. Simulated peers are killed while they wait, and what they wait for
  * can hold their vectors until the thread ends. A new thread costs seconds, so cells share one until all threads
- * together could hold an eighth of the memory.
+ * together could hold more than the spare memory.
  */
-const MOST_RETAINED = Math.max(150e6, memoryLimit() / 8 / availableParallelism())
+const MOST_RETAINED = Math.max(150e6, SPARE_MEMORY / availableParallelism())
 
 /** What a cell's thread can be asked. */
 export interface CellCalls extends Pick<CellThread, 'run'> {
@@ -29,7 +35,8 @@ export class CellThread implements CellRunner {
     cell: CellInit,
     { signal, onProgress, onSample }: Omit<CellRunInit, 'directory'>,
   ): Promise<{ outcome: CellOutcome; wallSeconds: number }> {
-    if (this.#running && (await this.#running.calls.call('retainedBytes')) > MOST_RETAINED) await this.close()
+    if (this.#running && process.memoryUsage.rss() > SPARE_MEMORY)
+      if ((await this.#running.calls.call('retainedBytes')) > MOST_RETAINED) await this.close()
     signal.throwIfAborted()
     this.#running ??= start()
     return await this.#running.calls.call('run', settings, cell, { signal, onProgress, onSample }).catch(error => {

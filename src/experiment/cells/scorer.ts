@@ -6,6 +6,7 @@ import { openPartition } from '../../compute/trainer/open-run.ts'
 import type { ScoredBatch, TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { startSha256 } from '../../core/bytes/sha256.ts'
+import { remember } from '../../core/math/remember.ts'
 import type { Scored } from '../cell-record.ts'
 import type { ScoringSize } from '../specification/scoring-size.ts'
 
@@ -30,17 +31,32 @@ export interface Scorer extends Pick<TrainerPool, 'layout' | 'trunkLength'> {
 interface ScoringSet {
   examples: number
   batches(): Iterable<ScoredBatch>
+  checksum: string
 }
+
+/** The test images of the last cell, by all that they depend on. Comparing them with the training data takes long. */
+export type TestSets = Map<string, ScoringSet>
 
 /**
  * Opens the examples that a cell is scored on, which do not depend on the cell's batch size.
  * @throws MurmurError if the test set cannot be read
  */
-export async function openScorer(pool: TrainerPool, { scoring, test }: ScorerInit): Promise<Scorer> {
+export async function openScorer(
+  pool: TrainerPool,
+  { scoring, test }: ScorerInit,
+  kept: TestSets = new Map(),
+): Promise<Scorer> {
   const { config, run } = await pool.open(0, 'scoring')
   const { batch, batches } = scoring ?? { batch: config.batch, batches: config.validationBatches }
   const description = run.data.describe()
-  const images = test ? await run.data.openTestSet?.(test) : run.data.heldOut
+  const images = async (inputs: number): Promise<ScoringSet | undefined> => {
+    if (!test) return run.data.heldOut && imageSet(run.data.heldOut, batch * batches, inputs)
+    const key = JSON.stringify([test, config.data, config.own.data])
+    if (kept.has(key)) return kept.get(key)
+    const unseen = await run.data.openTestSet?.(test)
+    if (unseen) remember(kept, key, imageSet(unseen, Infinity, inputs), 1)
+    return unseen && kept.get(key)
+  }
   const textSet = async (): Promise<ScoringSet> => {
     const isOwn = !test && batch === config.batch && batches === config.validationBatches
     const shared = { ...config, batch, validationBatches: batches, own: { ...config.own, validation: test } }
@@ -49,12 +65,9 @@ export async function openScorer(pool: TrainerPool, { scoring, test }: ScorerIni
     // Examples of any length are packed, so the run's own graph takes any number of them.
     const sized = validation.map(each => ({ batch: each, ...(!lengths && { size: batch }) }))
     const rows = validation.map(each => each.sizes?.length ?? Math.round(batch * fromBatch(each).weight))
-    return { examples: sum(rows), batches: () => sized }
+    return { examples: sum(rows), batches: () => sized, checksum: checksumOf(sized) }
   }
-  const set =
-    images && description.kind === 'images'
-      ? imageSet(images, test ? Infinity : batch * batches, description.inputs)
-      : await textSet()
+  const set = (description.kind === 'images' && (await images(description.inputs))) || (await textSet())
   return {
     layout: pool.layout,
     trunkLength: pool.trunkLength,
@@ -62,7 +75,7 @@ export async function openScorer(pool: TrainerPool, { scoring, test }: ScorerIni
       set: test ? 'test' : 'validation',
       examples: set.examples,
       data: description.fingerprint,
-      checksum: checksumOf(set),
+      checksum: set.checksum,
     },
     evaluate: async parametersOf => withExactAccuracy(await pool.evaluate(parametersOf, set.batches()), set.examples),
   }
@@ -89,11 +102,11 @@ function imageSet({ count, batch }: Examples, most: number, inputs: number): Sco
     }
   }
   const stored = examples * inputs <= STORED_VALUES ? [...batches()] : undefined
-  return { examples, batches: () => stored ?? batches() }
+  return { examples, batches: () => stored ?? batches(), checksum: checksumOf(stored ?? batches()) }
 }
 
-function checksumOf(set: ScoringSet): string {
+function checksumOf(batches: Iterable<ScoredBatch>): string {
   const hash = startSha256()
-  for (const { batch } of set.batches()) for (const values of Object.values(batch)) hash.update(rawBytes(values))
+  for (const { batch } of batches) for (const values of Object.values(batch)) hash.update(rawBytes(values))
   return hash.hex().slice(0, 16)
 }

@@ -4,9 +4,12 @@ import { type CallPort, ThreadCalls } from '../../core/threads/thread-calls.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import type { CellCalls } from './cell-thread.ts'
 import { runCell } from './run-cell.ts'
+import type { TestSets } from './scorer.ts'
 
 /** Milliseconds between two progress messages. */
 const PROGRESS_MS = 200
+
+const testSets: TestSets = new Map()
 
 /** Entry point of a thread that computes cells, one after the other. */
 runThread(async (port: CallPort) =>
@@ -24,7 +27,7 @@ runThread(async (port: CallPort) =>
         reported = systemClock.now()
         init.onProgress(fraction)
       }
-      const outcome = await runCell(settings, cell, { ...init, onProgress })
+      const outcome = await runCell(settings, cell, { ...init, onProgress, testSets })
       return { outcome, wallSeconds: (systemClock.now() - begun) / 1000 }
     },
   }),

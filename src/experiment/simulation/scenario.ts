@@ -6,7 +6,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { AttackInit } from '../attacks/attacks.ts'
 import type { CellRecord, CellSample } from '../cell-record.ts'
 import { judgeTarget } from '../cells/outcome.ts'
-import type { ScorerInit } from '../cells/scorer.ts'
+import type { ScorerInit, TestSets } from '../cells/scorer.ts'
 import type { FaultsInit } from '../faults/fault-schedule.ts'
 import type { Target } from '../score.ts'
 import type { FedAvgSettings } from '../specification/fedavg-settings.ts'
@@ -61,6 +61,8 @@ export interface SimulateInit {
   onProgress?(fraction: number): void
   /** Receives each sample when it has been taken. */
   onSample?(sample: CellSample): void
+  /** Keeps a test set for the next cell. Its files must not change meanwhile. @default it is read again */
+  testSets?: TestSets
 }
 
 export const peerNames = ({ peers, names }: Pick<Scenario, 'peers' | 'names'>): string[] =>

@@ -51,7 +51,7 @@ export async function simulate(scenario: Scenario, init: SimulateInit = {}): Pro
   await using folder = usesDrawnDigits(run) ? await mkdtempDisposable(join(tmpdir(), 'murmur-digits-')) : undefined
   const pool = await openPool(specification, { ...scenario, data: folder && (await writeDrawnDigits(folder.path)) })
   try {
-    const scorer = await openScorer(pool, scenario)
+    const scorer = await openScorer(pool, scenario, init.testSets)
     const outcome = scenario.fedavg
       ? await simulateFedAvg({ pool, scorer }, { ...scenario, fedavg: scenario.fedavg }, init)
       : await new Simulation({ pool, scorer, averager }, scenario, init).run()
@@ -205,7 +205,7 @@ class Simulation {
       return await this.#over.promise
     })()
     const outcome = await this.#time.run(main, { signal: this.#init.signal })
-    for (const peer of this.#peers) peer.kill()
+    for (const peer of this.#peers) peer.discard()
     return {
       ...outcome,
       samples: this.#samples,

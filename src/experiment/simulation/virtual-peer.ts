@@ -98,6 +98,7 @@ export class VirtualPeer {
   #betweenSteps: (() => void)[] | undefined
   #lives = 0
   #death = new AbortController()
+  readonly #discarded = new AbortController()
 
   constructor(components: VirtualPeerComponents, init: VirtualPeerInit) {
     this.id = init.id
@@ -201,7 +202,7 @@ export class VirtualPeer {
         moves: parts && (() => true),
       },
     )
-    peer.run(new AbortController().signal).then(
+    peer.run(this.#discarded.signal).then(
       part => {
         if (part === undefined) return this.#end(dead, undefined)
         this.#part = part
@@ -267,6 +268,15 @@ export class VirtualPeer {
     this.#trainer = undefined
     this.#settle()
     this.#c.network.kill(this.id)
+  }
+
+  /**
+   * Kills the peer for good, and ends the waits of all its lives. Node holds a signal of `AbortSignal.any` until it
+   * fires, and with it a killed peer that listens to it, and that peer's data.
+   */
+  discard(): void {
+    this.kill()
+    this.#discarded.abort()
   }
 
   #end(dead: AbortSignal, error: unknown): void {

@@ -1,8 +1,10 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import type { CellRecord } from '../../../../src/experiment/cell-record.ts'
-import { idxFiles, runSmall } from '../../../support/small-experiments.ts'
+import { runCell } from '../../../../src/experiment/cells/run-cell.ts'
+import type { TestSets } from '../../../../src/experiment/cells/scorer.ts'
+import { experimentOf, idxFiles, runSmall } from '../../../support/small-experiments.ts'
 import { processFolder, tinyTextFile } from '../../../support/tiny-text.ts'
 
 const [images, labels] = idxFiles(1000, 'train')
@@ -52,4 +54,23 @@ test('a test set scores the cells, and neither tuning nor training sees it', asy
     return `${cell.includes('candidate') ? 'tuning' : 'cell'} ${file.match(/[a-z]+(?=\/accuracy)/g)}`
   })
   t.deepEqual(events.sort(), ['cell test,test', 'tuning validation,validation', 'tuning validation,validation'])
+})
+
+test('a kept test set serves only cells with the same test and training data', async t => {
+  const testSets: TestSets = new Map()
+  const scored = async (test: string[], [images, labels]: string[]) => {
+    const run = { ...ON_IMAGES, data: { kind: 'images', images, labels } }
+    const [settings] = experimentOf({ ...small, run, test }).treatments[0]!.candidates
+    return (await runCell(settings!, { seed: 1, samples: 1, timeLimit: 1000 }, { testSets })).scored
+  }
+  const [test, training] = [idxFiles(131, 'test'), [images!, labels!]]
+  const first = await scored(test, training)
+  t.like(first, { examples: 131 })
+  for (const path of test) renameSync(path, `${path}.away`)
+  t.deepEqual(await scored(test, training), first)
+  for (const path of test) renameSync(`${path}.away`, path)
+  // These are the first 100 test images.
+  t.like(await scored(test, idxFiles(100, 'test')), { examples: 31 })
+  t.like(await scored(idxFiles(17, 'other'), training), { examples: 17 })
+  t.is(testSets.size, 1)
 })
