@@ -41,6 +41,7 @@ export type ErrorCode =
   | 'STALLED' // a simulation without further events that has not finished
   | 'TRAINER_FAILED' // the trainer's worker died or its step threw
   | 'NOT_SURVIVED' // a fault did more harm to a swarm than it may
+  | 'CELLS_FAILED' // every cell of an experiment has failed
 
 export interface MurmurErrorInit {
   code: ErrorCode

@@ -77,6 +77,17 @@ test.serial('refuses an invalid experiment in one line', async t => {
   t.regex(wrong.err, /wrong\.yaml:6:10: Expected `samples` to be an integer/)
 })
 
+test.serial('fails if every cell fails, but not if only some do', async t => {
+  const path = join(folder, 'impossible.yaml')
+  const arms = ['hypercube', 'ring'].map(name => ({ name, mixing: { topology: name, rounds: 3 } }))
+  await writeFile(path, JSON.stringify({ name: 'impossible', question: 'Which mixes?', seeds: 1, peers: 3, arms }))
+  const args = ['experiment', path, '--directory', join(folder, 'impossible'), '--parallel', '1']
+  const all = await spawnMurmur(t, [...args, '--arm', 'hypercube']).ended
+  t.is(all.code, 54, all.err)
+  t.regex(all.err, /^murmur: Every cell has failed\. hypercube, seed 1: hypercube needs .* power of two, got 3$/m)
+  t.is((await spawnMurmur(t, args).ended).code, 0)
+})
+
 test.serial('lists the built-in experiments', async t => {
   const { code, last } = await spawnMurmur(t, ['experiment', 'list']).ended
   t.is(code, 0)

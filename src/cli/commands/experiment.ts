@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { requireEngine } from '../../core/distribution.ts'
+import { MurmurError } from '../../core/errors.ts'
 import type { ExperimentProgress } from '../../experiment/recorded-cells.ts'
 import type { Override } from '../../run/specification/overrides.ts'
 import { integer } from '../options/arguments.ts'
@@ -95,6 +96,11 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   output.result({ ...result, ...plan.fidelity, records: result.records.map(summaryOf) }, () =>
     resultLines(conducted, output.columns ?? Infinity).join('\n'),
   )
+  // An arm that fails beside others is a finding. If all fail, nothing was measured, and a script must not go on.
+  const [first] = result.records
+  if (!first || result.records.some(({ status }) => status !== 'failed')) return
+  const message = `Every cell has failed. ${first.arm}, seed ${first.seed}: ${first.reason}`
+  throw new MurmurError({ code: 'CELLS_FAILED', message, details: { report: result.report } })
 }
 
 async function list({ output }: CommandContext, parallel: number): Promise<void> {

@@ -46,6 +46,7 @@ const failures: Record<ErrorCode, number> = {
   TIMED_OUT: 51,
   STALLED: 52,
   NOT_SURVIVED: 53,
+  CELLS_FAILED: 54,
 }
 
 export function exitCodeOf(code: ErrorCode): number {
