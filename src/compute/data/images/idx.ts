@@ -1,8 +1,9 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { MurmurError } from '../../../core/errors.ts'
 import { expandHome } from '../../../core/files/home-directory.ts'
+import { remember } from '../../../core/math/remember.ts'
 
 /** An array of unsigned bytes in the IDX format of the MNIST files (Y. LeCun, yann.lecun.com/exdb/mnist). */
 export interface IdxArray {
@@ -13,6 +14,12 @@ export interface IdxArray {
 /** Largest unpacked file, in bytes: ten times MNIST's training images. */
 const LARGEST = 512 * 1024 * 1024
 const UNSIGNED_BYTE = 0x08
+
+/** The contents of the latest files, until the garbage collector frees them. */
+const inMemory = new Map<string, WeakRef<ArrayBufferLike>>()
+const MOST_SHARED = 8
+/** The bytes below which a file is always read again. It could be rewritten within one tick of the file system's clock. */
+const LEAST_SHARED = 4 * 1024 * 1024
 
 /**
  * Reads an IDX file of unsigned bytes, plain or gzipped.
@@ -35,11 +42,18 @@ export function readIdx(file: string, rank: number, directory: string): IdxArray
   return { shape, values: bytes.subarray(headerBytes) }
 }
 
+/** Reads a file, unless it is unchanged and still in memory, as from one cell of an experiment to the next. */
 function readUnpacked(path: string): Buffer {
   try {
-    const bytes = readFileSync(path)
-    const gzipped = bytes[0] === 0x1f && bytes[1] === 0x8b
-    return gzipped ? gunzipSync(bytes, { maxOutputLength: LARGEST }) : bytes
+    const { ino, size, ctimeNs } = statSync(path, { bigint: true })
+    const key = `${ino} ${size} ${ctimeNs} ${path}`
+    const known = inMemory.get(key)?.deref()
+    if (known) return Buffer.from(known)
+    const read = readFileSync(path)
+    const bytes = read[0] === 0x1f && read[1] === 0x8b ? gunzipSync(read, { maxOutputLength: LARGEST }) : read
+    if (size >= LEAST_SHARED && bytes.length === bytes.buffer.byteLength)
+      remember(inMemory, key, new WeakRef(bytes.buffer), MOST_SHARED)
+    return bytes
   } catch (cause) {
     throw missing(path, (cause as Error).message, cause)
   }

@@ -115,21 +115,24 @@ function emptyBatch(images: LabelledImages, batchSize: number): ImageBatch {
 /** The input for each value of a pixel. Looking it up is faster than dividing. */
 const SCALED = Float32Array.from({ length: 256 }, (_, value) => value / 255)
 
+/** The pixels of the image that is being converted. */
+let fetched = new Uint8Array()
+
 function copy({ pixels, inputs, labels }: LabelledImages, example: number, batch: ImageBatch, row: number): void {
-  const from = example * inputs
+  if (fetched.length < inputs) fetched = new Uint8Array(inputs)
+  const [image, scaled, values] = [fetched, SCALED, batch.inputs]
+  // A random image is in no cache. A native copy waits for all its bytes at once, and the loop would for one line after another.
+  image.set(pixels.subarray(example * inputs, (example + 1) * inputs))
   const to = row * inputs
-  const values = batch.inputs
-  const scaled = SCALED
   let i = 0
   // V8 repeats its checks of the arrays in every iteration, so four values at a time take half as long.
   for (; i + 4 <= inputs; i += 4) {
-    const source = from + i
-    const target = to + i
-    values[target] = scaled[pixels[source]!]!
-    values[target + 1] = scaled[pixels[source + 1]!]!
-    values[target + 2] = scaled[pixels[source + 2]!]!
-    values[target + 3] = scaled[pixels[source + 3]!]!
+    const at = to + i
+    values[at] = scaled[image[i]!]!
+    values[at + 1] = scaled[image[i + 1]!]!
+    values[at + 2] = scaled[image[i + 2]!]!
+    values[at + 3] = scaled[image[i + 3]!]!
   }
-  for (; i < inputs; i++) values[to + i] = scaled[pixels[from + i]!]!
+  for (; i < inputs; i++) values[to + i] = scaled[image[i]!]!
   batch.targets[row] = labels[example]!
 }
