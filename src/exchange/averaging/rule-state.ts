@@ -15,6 +15,8 @@ export class SiteState {
   /** All vectors in a row. */
   readonly committed: Float32Array
   readonly #pieces: readonly { vector: Float32Array; copy: Float32Array }[]
+  /** Whether a hook has run since the last commit. */
+  #isChanged = false
 
   /** @throws TypeError */
   constructor(declared: Readonly<Record<string, Float32Array>>) {
@@ -32,16 +34,22 @@ export class SiteState {
 
   commit(): void {
     for (const { vector, copy } of this.#pieces) copyVector(copy, vector)
+    this.#isChanged = false
   }
 
-  /** Undoes what the rule has changed since the last commit. */
-  revert(): void {
+  /** Readies the vectors for a hook: undoes what an earlier attempt has changed since the last commit. */
+  beginAttempt(): void {
+    if (this.#isChanged) this.#revert()
+    this.#isChanged = true
+  }
+
+  #revert(): void {
     for (const { vector, copy } of this.#pieces) copyVector(vector, copy)
   }
 
   restore(saved: Float32Array): void {
     this.committed.set(saved)
-    this.revert()
+    this.#revert()
   }
 }
 

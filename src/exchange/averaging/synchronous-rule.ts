@@ -43,7 +43,7 @@ function mixingOf(rule: Rule, { shards, lastStep, run, regionOf }: AveragerCompo
     if (action !== 'sum') return action
     const own = lastStep?.() ?? { step: 0, learningRate: Number.NaN }
     const last = rule.sharedState ? await shared.align(group, own) : own
-    site.revert()
+    site.beginAttempt()
     // The step is no third argument, because a hook may be a `GroupMean.mean`, which has one of its own.
     const result = await rule[hook]!({ ...group, ...last, ...neighbours.callsOf(group) }, values)
     // State that is not finite would spoil every later round, and outlast a restart.
