@@ -3,6 +3,7 @@ import type { Examples } from '../../compute/data/open-data.ts'
 import { fromBatch } from '../../compute/data/routing/routed-batch.ts'
 import type { Measurement } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
+import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import type { ScoredBatch, TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { startSha256 } from '../../core/bytes/sha256.ts'
@@ -12,6 +13,8 @@ import type { ScoringSize } from '../specification/scoring-size.ts'
 
 /** The values in one batch of scored images. Larger batches are faster, but a convolution's activations grow with them. */
 const BATCH_VALUES = 2 ** 17
+/** The values in a batch's widest layer, if all are dense. A call of the graph costs as much as 100 rows of a small one. */
+const DENSE_BATCH_VALUES = 2 ** 20
 /** The most values of scored images that stay in memory as float32. A larger set is converted whenever it is scored. */
 const STORED_VALUES = 2 ** 24
 
@@ -50,11 +53,12 @@ export async function openScorer(
   const { batch, batches } = scoring ?? { batch: config.batch, batches: config.validationBatches }
   const description = run.data.describe()
   const images = async (inputs: number): Promise<ScoringSet | undefined> => {
-    if (!test) return run.data.heldOut && imageSet(run.data.heldOut, batch * batches, inputs)
-    const key = JSON.stringify([test, config.data, config.own.data])
+    const sizes = { inputs, rows: batchRows(config.model, inputs) }
+    if (!test) return run.data.heldOut && imageSet(run.data.heldOut, batch * batches, sizes)
+    const key = JSON.stringify([test, config.data, config.own.data, sizes])
     if (kept.has(key)) return kept.get(key)
     const unseen = await run.data.openTestSet?.(test)
-    if (unseen) remember(kept, key, imageSet(unseen, Infinity, inputs), 1)
+    if (unseen) remember(kept, key, imageSet(unseen, Infinity, sizes), 1)
     return unseen && kept.get(key)
   }
   const textSet = async (): Promise<ScoringSet> => {
@@ -90,19 +94,29 @@ function withExactAccuracy(measured: Measurement, examples: number): Measurement
     : measured
 }
 
+function batchRows(model: TrainerConfig['model'], inputs: number): number {
+  const dense = model.kind === 'mlp' ? DENSE_BATCH_VALUES / Math.max(inputs, ...model.hidden) : 0
+  return Math.ceil(Math.max(BATCH_VALUES / inputs, dense))
+}
+
 /** Takes up to `most` evenly spaced images. */
-function imageSet({ count, batch }: Examples, most: number, inputs: number): ScoringSet {
+function imageSet(
+  { count, batch }: Examples,
+  most: number,
+  { inputs, rows }: { inputs: number; rows: number },
+): ScoringSet {
   const examples = Math.min(count, most)
   const indexes = Array.from({ length: examples }, (_, i) => Math.floor((i * count) / examples))
-  const size = Math.ceil(BATCH_VALUES / inputs)
-  function* batches(): Generator<ScoredBatch> {
+  function* batches(size: number): Generator<ScoredBatch> {
     for (let first = 0; first < examples; first += size) {
       const some = indexes.slice(first, first + size)
       yield { batch: batch(some), size: some.length }
     }
   }
-  const stored = examples * inputs <= STORED_VALUES ? [...batches()] : undefined
-  return { examples, batches: () => stored ?? batches(), checksum: checksumOf(stored ?? batches()) }
+  const stored = examples * inputs <= STORED_VALUES ? [...batches(rows)] : undefined
+  // Cells with other models are compared by the checksum, so its batches must not depend on the model.
+  const checksum = checksumOf(batches(Math.ceil(BATCH_VALUES / inputs)))
+  return { examples, batches: () => stored ?? batches(rows), checksum }
 }
 
 function checksumOf(batches: Iterable<ScoredBatch>): string {
