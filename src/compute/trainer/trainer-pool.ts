@@ -194,15 +194,14 @@ export class TrainerPool {
   ): Promise<Measurement> {
     const parts: Measurement[] = []
     const weights: number[] = []
-    await this.#graph.evaluating(async evaluate => {
-      for (const { batch, size } of batches) {
-        const { inputs, expert } = fromBatch(batch)
-        const parameters = parametersOf(expert)
-        if (!parameters) continue
-        parts.push(await evaluate(parameters, inputs, size === this.#config.batch ? undefined : size))
-        weights.push(batchWeight(batch, this.tokensPerStep) * (size ?? 1))
-      }
-    })
+    const evaluate = this.#graph.evaluator()
+    for (const { batch, size } of batches) {
+      const { inputs, expert } = fromBatch(batch)
+      const parameters = parametersOf(expert)
+      if (!parameters) continue
+      parts.push(await evaluate(parameters, inputs, size === this.#config.batch ? undefined : size))
+      weights.push(batchWeight(batch, this.tokensPerStep) * (size ?? 1))
+    }
     return meanMeasurement(parts, weights)
   }
 
@@ -239,6 +238,8 @@ class SharedGraph {
   readonly #model: Model
   /** Evaluations for other batch sizes than the graph's, by that size. */
   readonly #evaluations = new Map<number, EvaluationSession>()
+  /** The evaluation whose parameters the graph's memory holds. */
+  #copied: { by: Evaluate; from: Float32Array } | undefined
   #released = false
 
   private constructor(graph: TrainingGraph, model: Model, memory: TrainingMemory, turns: Semaphore) {
@@ -288,6 +289,7 @@ class SharedGraph {
       activationBytes,
       lossAndGradients: (batch, init) =>
         this.#inTurn(async () => {
+          this.#copied = undefined
           copyVector(this.#memory.parameters, parameters)
           const loss = await this.#graph.lossAndGradients(batch, init)
           for (const { offset, length } of trained) {
@@ -296,23 +298,23 @@ class SharedGraph {
           }
           return loss
         }),
-      evaluate: batch => this.evaluating(evaluate => evaluate(parameters, batch)),
+      evaluate: batch => this.evaluator()(parameters, batch),
       orthogonalize: (...vector) => this.#inTurn(() => this.#graph.orthogonalize(...vector)),
       release: async () => {}, // the pool releases the graph
     }
   }
 
-  /** Lends the graph to a task for one turn, in which successive batches share one copy of their parameters. */
-  evaluating<T>(task: (evaluate: Evaluate) => Promise<T>): Promise<T> {
-    let copied: Float32Array | undefined
-    return this.#inTurn(() =>
-      task(async (parameters, batch, size) => {
+  /** Returns a function for the batches of one evaluation, which share a copy of their parameters until another overwrites it. */
+  evaluator(): Evaluate {
+    const evaluate: Evaluate = (parameters, batch, size) =>
+      this.#inTurn(async () => {
         const graph = size === undefined ? this.#graph : await this.#evaluationFor(size)
-        if (parameters !== copied) copyVector(this.#memory.parameters, parameters)
-        copied = parameters
+        if (this.#copied?.by !== evaluate || this.#copied.from !== parameters)
+          copyVector(this.#memory.parameters, parameters)
+        this.#copied = { by: evaluate, from: parameters }
         return await graph.evaluate(batch)
-      }),
-    )
+      })
+    return evaluate
   }
 
   async #evaluationFor(batchSize: number): Promise<EvaluationSession> {
