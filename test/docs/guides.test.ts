@@ -4,7 +4,7 @@ import { guides, read } from './pages.ts'
 const MOST_WORDS = 1200
 
 /** A title, at most one paragraph, and a block of commands. The PyTorch guide's command is its loop. */
-const OPENING = /^# .+\n\n(?:((?:[^#`<|\n].*\n)+)\n)?(?:<!--.*-->\n)*```(?:bash|python)\n/
+const OPENING = /^# .+\n\n(?:(?:<!--.*-->\n)?((?:[^#`<|\n].*\n)+)\n)?(?:<!--.*-->\n)*```(?:bash|python)\n/
 
 /** As `wc -w` counts them. */
 const wordsOf = (page: string): number => read(page).match(/\S+/g)?.length ?? 0
