@@ -21,16 +21,52 @@ export const read = (path: string): string => readFileSync(join(root, path), 'ut
 
 export const proseOf = (page: string): string => read(page).replace(BLOCK, '')
 
-export function blocksOf(page: string): Block[] {
-  return Array.from(read(page).matchAll(BLOCK), ([, comments = '', language = '', text = '']) => ({
-    language,
-    text,
-    marks: Object.fromEntries(comments.matchAll(/<!-- ([\w-]+): ?(.+?) -->/g).map(([, key, value]) => [key, value])),
-  }))
+const marksOf = (text: string): Block['marks'] =>
+  Object.fromEntries(text.matchAll(/<!-- ([\w-]+): ?(.+?) -->/g).map(([, key, value]) => [key, value]))
+
+const blockOf = ([, comments = '', language = '', text = '']: string[]): Block => ({
+  language,
+  text,
+  marks: marksOf(comments),
+})
+
+export const blocksOf = (page: string): Block[] => Array.from(read(page).matchAll(BLOCK), blockOf)
+
+/** A program's name and more, perhaps after variables. A key of run.yaml has a colon instead of the space. */
+const COMMAND = /^(?:[A-Z_]+=\S+ )*[a-z.][\w./-]* /
+
+/** The name of a command, as in `murmur serve`, or of one of its flags, as in `serve --follow`. */
+export const MENTION = /^(?:murmur [a-z]+|[a-z]+ --[a-z-]+)$/
+
+/** Each command in running text, as a block with the marks of its paragraph, list or table. */
+function inlineCommandsOf(prose: string): Block[] {
+  return prose.split('\n\n').flatMap(paragraph =>
+    Array.from(paragraph.matchAll(/`([^`]+)`/g), ([, code = '']) => code)
+      .filter(code => COMMAND.test(code) && !MENTION.test(code))
+      .map(code => ({ language: 'bash', text: `${code}\n`, marks: marksOf(paragraph) })),
+  )
+}
+
+/** A page's blocks and, in a guide, also its inline commands, in the order of reading. */
+export function snippetsOf(page: string): Block[] {
+  if (!guides.includes(page)) return blocksOf(page)
+  const text = read(page)
+  const snippets: Block[] = []
+  let position = 0
+  for (const match of text.matchAll(BLOCK)) {
+    snippets.push(...inlineCommandsOf(text.slice(position, match.index)), blockOf(match))
+    position = match.index + match[0].length
+  }
+  return [...snippets, ...inlineCommandsOf(text.slice(position))]
 }
 
 /** Blocks marked `ci` are left to .ci/run. */
 export const isRunnable = ({ language, marks }: Block): boolean => language === 'bash' && !marks['not-run'] && !marks.ci
+
+export const isOutput = ({ language, marks }: Block): boolean => language === 'text' && !marks['not-run']
+
+/** A guide that shows what its commands print, and so can be followed in several terminals. */
+export const isWorkedExample = (page: string): boolean => guides.includes(page) && blocksOf(page).some(isOutput)
 
 /** The words of each command, without `npx`. The manual uses no shell syntax beyond quotes, comments and `\`. */
 export function commandsOf(script: string): string[][] {

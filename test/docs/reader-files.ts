@@ -7,7 +7,8 @@ import { sizes, tinyGpt2 } from '../support/tiny-gguf.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'
 import { read, root } from './pages.ts'
 
-const EXAMPLES = 'texts/help-desk'
+const HUB_MODELS = ['HuggingFaceTB/SmolLM2-135M-Instruct', 'allenai/OLMo-2-0425-1B-Instruct']
+const SHIPPED = ['texts/help-desk', 'texts/moby-dick']
 
 const examples = (subject: string): (readonly [string, string])[] =>
   Array.from({ length: 24 }, (_, i) => [`where is ${subject} ${i}`, i % 2 ? 'sent' : 'late'] as const)
@@ -55,8 +56,10 @@ export async function writeReaderFiles(t: ExecutionContext, folder: string, scri
     'train-labels-idx1-ubyte.gz': idx(200),
   }
   // A local folder takes precedence over the Hub repository of the same name.
-  await cp(await tinyModelFolder(t), join(folder, 'HuggingFaceTB/SmolLM2-135M-Instruct'), { recursive: true })
+  const model = await tinyModelFolder(t)
+  for (const name of HUB_MODELS) await cp(model, join(folder, name), { recursive: true })
   await mkdir(join(folder, 'texts'))
-  if (script.includes(EXAMPLES)) await cp(join(root, EXAMPLES), join(folder, EXAMPLES), { recursive: true })
+  for (const path of SHIPPED)
+    if (script.includes(path)) await cp(join(root, path), join(folder, path), { recursive: true })
   for (const [name, content] of Object.entries(files)) await writeFile(join(folder, name), content)
 }

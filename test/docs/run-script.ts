@@ -12,7 +12,7 @@ export interface Shell {
   env: Record<string, string>
 }
 
-const SERVER = 'http://127.0.0.1:8788/'
+export const SERVER = 'http://127.0.0.1:8788/'
 
 /** For commands that run until Ctrl-C: the JSON field that says they are ready, and the text in the page that its value replaces. */
 const SERVICES: Record<string, [field: string, placeholder?: string]> = {
@@ -51,7 +51,7 @@ export async function runScript(t: ExecutionContext, script: string, shell: Shel
     if (name !== 'join') await Promise.all(peers.splice(0).map(succeeds))
     const isPeer = name === 'start' || name === 'join'
     // Otherwise a run this short would be over before anybody joins, or wait for a partner that the block lacks.
-    const quorum = name === 'start' ? ['--wait-for', String(swarm)] : []
+    const quorum = name === 'start' && !args.includes('--wait-for') ? ['--wait-for', String(swarm)] : []
     const child = spawnMurmur(t, [...tinyArguments(args, shell.cwd), ...quorum], shell)
     const ready = isPeer || args.includes('--share') ? SERVICES.lend : SERVICES[name]
     if (!ready) {

@@ -2,7 +2,7 @@ import test from 'ava'
 import type { Command } from 'commander'
 import { createProgram } from '../../src/cli/program.ts'
 import { Output } from '../../src/cli/terminal/output.ts'
-import { blocksOf, commandsOf, guides, isRunnable, pages, proseOf } from './pages.ts'
+import { blocksOf, commandsOf, guides, isRunnable, MENTION, pages, proseOf, snippetsOf } from './pages.ts'
 
 const output = new Output(process, { json: false, quiet: true })
 
@@ -17,9 +17,9 @@ const flagsOf = ({ options, commands }: Command): (string | undefined)[] => [
   ...commands.flatMap(flagsOf),
 ]
 
-test('every murmur command in a code block parses, whether or not it is run', async t => {
+test("every murmur command in a code block or in a guide's text parses, whether or not it is run", async t => {
   for (const page of pages) {
-    for (const [name, ...args] of blocksOf(page).flatMap(({ text }) => commandsOf(text))) {
+    for (const [name, ...args] of snippetsOf(page).flatMap(({ text }) => commandsOf(text))) {
       if (name !== 'murmur') continue
       const parsed = args.filter(arg => arg !== '--help') // which ends parsing by throwing
       await t.notThrowsAsync(parser().parseAsync(parsed, { from: 'user' }), `${page}: murmur ${args.join(' ')}`)
@@ -36,7 +36,8 @@ test('commands and flags in running text exist', t => {
       // That page also documents bootstrap/main.ts, which has flags of its own.
       if (command === program && page === 'bootstrap/README.md') continue
       const flags: string[] = code.match(/--[a-z-]+/g) ?? []
-      if (command ? flags.some(flag => !flagsOf(command).includes(flag)) : murmur) unknown.push(`${page}: ${code}`)
+      const isOurs = murmur || (guides.includes(page) && MENTION.test(code))
+      if (command ? flags.some(flag => !flagsOf(command).includes(flag)) : isOurs) unknown.push(`${page}: ${code}`)
     }
   }
   t.deepEqual(unknown, [])

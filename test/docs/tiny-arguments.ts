@@ -23,8 +23,10 @@ function sizeOf(args: readonly string[], folder: string): string[] {
   const files = args.filter(arg => arg.endsWith('.yaml'))
   const settings = () => [...args, ...files.map(file => readFileSync(join(folder, file), 'utf8'))].join('\n')
   const run = () => [
-    ...(/^(--base|--fine-tune|base:|model: \{module)/m.test(settings()) ? [] : MODEL),
-    ...(/^(--epochs|epochs:)/m.test(settings()) ? [] : ['--steps', '2']),
+    ...(/^(--base|--fine-tune|--round|base:|model: \{module)/m.test(settings()) ? [] : MODEL),
+    ...(/^(--epochs|--steps|epochs:)/m.test(settings()) ? [] : ['--steps', '2']),
+    // A long run keeps its length, since the page ends it. It trains slowly until then.
+    ...(args.includes('--steps') ? ['--cpu-share', '10%'] : []),
     ...set('evaluation.batches=1'),
   ]
   const compute = ['--backend', 'cpu', '--threads', '1']
