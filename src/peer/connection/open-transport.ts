@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
@@ -11,7 +12,7 @@ import { systemClock } from '../../core/time/clock.ts'
 import { RunAccess } from '../../network/access/run-access.ts'
 import type { Ticket } from '../../network/access/ticket.ts'
 import type { AdmissionGate } from '../../network/admission.ts'
-import { signAs } from '../../network/libp2p/identity.ts'
+import { loadIdentity, peerIdOf, signAs } from '../../network/libp2p/identity.ts'
 import { type Libp2pTransportInit, libp2pTransport } from '../../network/libp2p/transport.ts'
 import type { WebSocketGate } from '../../network/libp2p/web-socket-gate.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
@@ -160,6 +161,11 @@ export async function openWaiting(
   const transport = await openUnguarded(own, resources)
   await storePorts(paths, transport.addresses())
   return transport
+}
+
+/** Returns the peer id of the directory's identity, or undefined if it has none yet. */
+export async function ownPeerId({ identity }: RunPaths): Promise<string | undefined> {
+  return existsSync(identity) ? peerIdOf(await loadIdentity(identity)) : undefined
 }
 
 /** Returns a function that signs with the key of the directory's identity. */

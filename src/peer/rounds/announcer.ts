@@ -35,7 +35,14 @@ import {
   saveAnnouncement,
   verified,
 } from './announcement.ts'
-import { hasDeparted, noteEnrolledSite, readEnrolledSites, readMetSites, readRemoved } from './enrolled-sites.ts'
+import {
+  forgetEnrolledSite,
+  hasDeparted,
+  noteEnrolledSite,
+  readEnrolledSites,
+  readMetSites,
+  readRemoved,
+} from './enrolled-sites.ts'
 import { type Enrolment, readAdmission, saveAdmission } from './enrolment.ts'
 import { MOST_NAMED_SITES, type SiteResult, type SiteState, siteResult, siteState } from './site-state.ts'
 
@@ -88,6 +95,8 @@ export interface AnnouncerInit {
   enrolment: Enrolment
   /** The site's name. Undefined for a command that only visits: it is not listed as a site, and takes no ticket. */
   name?: string | undefined
+  /** The directory's own site, which a visitor may meet, but must not list among the others. @default the transport's id */
+  self?: PeerId | undefined
   /** Returns the site's state. It is asked twice a second. @default ready */
   state?(): SiteState
   finished?: SiteResult | undefined
@@ -110,6 +119,7 @@ export class Announcer implements AsyncDisposable {
   readonly credential: string
   readonly #clock: Clock
   readonly #init: AnnouncerInit
+  readonly #self: PeerId
   readonly #over = new AbortController()
   readonly #writing = new Semaphore(1)
   /** The signature of each site's announcement, as it last showed it. */
@@ -130,10 +140,13 @@ export class Announcer implements AsyncDisposable {
     this.transport = transport
     this.#clock = clock
     this.#init = init
+    this.#self = init.self ?? transport.id
   }
 
   async start(): Promise<void> {
     const { signal } = this.#over
+    // An organizer that is on its own list would wait for itself.
+    await this.#store(() => forgetEnrolledSite(this.#init.paths, this.#self))
     await serve({ transport: this.transport, clock: this.#clock }, ANNOUNCEMENT_PROTOCOL, (channel, inner) =>
       this.#answer(channel, inner),
     )
@@ -172,7 +185,7 @@ export class Announcer implements AsyncDisposable {
     const { signature } = (await readAnnouncement(this.#init.paths)) ?? {}
     const enrolled = new Set((await readEnrolledSites(this.#init.paths)).map(({ peer }) => peer))
     const met = (): (string | undefined)[] =>
-      [...this.#shown].flatMap(([peer, shown]) => (enrolled.has(peer) ? [shown] : []))
+      [...this.#shown].flatMap(([peer, shown]) => (enrolled.has(peer) || peer === this.#self ? [shown] : []))
     for (const end = this.#clock.now() + ms; this.#clock.now() < end && met().some(shown => shown !== signature); ) {
       this.#dials.clear()
       this.#asked.clear()
@@ -323,7 +336,7 @@ export class Announcer implements AsyncDisposable {
     if (name === undefined || !state) return serial
     const [address, relayed] = [theirs.address, theirs.relayed].map(each => plainAddressOf(peer, [each ?? '']))
     const site = { peer, name, serial, address, relayed, state, finished, seenAt: this.#clock.date() }
-    await this.#store(() => noteEnrolledSite(this.#init.paths, site))
+    if (peer !== this.#self) await this.#store(() => noteEnrolledSite(this.#init.paths, site))
     await this.#noteDepartures(departures)
     if (state.kind === 'left') return await this.judge(peer, credential)
     this.#shown.set(peer, signature)

@@ -66,3 +66,12 @@ export async function noteEnrolledSite(paths: RunPaths, seen: EnrolledSite): Pro
   await writeStored('enrolled', fileOf(paths), { sites: [next, ...others].slice(0, MOST_SITES) })
   return true
 }
+
+/** Takes a site off the list. @returns whether the file was written */
+export async function forgetEnrolledSite(paths: RunPaths, peer: string): Promise<boolean> {
+  const sites = await readMetSites(paths)
+  const others = sites.filter(each => each.peer !== peer)
+  if (others.length === sites.length) return false
+  await writeStored('enrolled', fileOf(paths), { sites: others })
+  return true
+}

@@ -10,6 +10,7 @@ import {
   type NetworkInit,
   openUnguarded,
   openWaiting,
+  ownPeerId,
   type TransportInit,
 } from '../connection/open-transport.ts'
 import type { TransferAudit } from '../training/recording/transfer-audit.ts'
@@ -79,7 +80,7 @@ export async function visitSites(
     { listen: [], bootstrap: network.bootstrap, admission, identityPath },
     resources,
   )
-  const announcer = await startAnnouncer(transport, init, resources)
+  const announcer = await startAnnouncer(transport, { ...init, self: await ownPeerId(init.paths) }, resources)
   await announcer.hear(hearMs, signal)
   return announcer
 }

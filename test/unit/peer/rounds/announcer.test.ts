@@ -24,7 +24,10 @@ const roundOf = (run: string, deadline = clock.date() + 3_600_000) => ({
 
 function sites(t: ExecutionContext) {
   const network = memoryNetwork()
-  return async (name: string, { knows = [] as string[], hasKey = false, signer = key, scope = group } = {}) => {
+  return async (
+    name: string,
+    { knows = [] as string[], hasKey = false, signer = key, scope = group, self = name } = {},
+  ) => {
     const paths = runPaths(folderWith({}))
     const transport = network.transport(name)
     await transport.start()
@@ -35,7 +38,7 @@ function sites(t: ExecutionContext) {
       addresses: knows.map(other => `/memory/${other}`),
       ticketOf: (peer: string) => ticketForOne(signer, scope, peer),
     }
-    const announcer = new Announcer({ transport, clock }, { paths, enrolment, name })
+    const announcer = new Announcer({ transport, clock }, { paths, enrolment, name, self })
     t.teardown(async () => {
       await announcer[Symbol.asyncDispose]()
       await transport.stop()
@@ -69,6 +72,19 @@ test('a site is enrolled under its name with combining marks', async t => {
   await site('दिल्ली', { knows: ['a'] })
   await until(async () => (await readEnrolledSites(a.paths)).length > 0)
   t.like(await readEnrolledSites(a.paths), [{ name: 'दिल्ली' }])
+})
+
+test("a command tells its directory's own site, but does not list it among the others", async t => {
+  const site = sites(t)
+  await site('a', { hasKey: true })
+  await site('b')
+  const command = await site('command', { knows: ['a', 'b'], hasKey: true, self: 'a' })
+  await announce(command.paths, key, roundOf('1'))
+  await until(async () => (await command.announcer.tell(60_000, signal)) === 2)
+  t.deepEqual(
+    (await readEnrolledSites(command.paths)).map(({ peer }) => peer),
+    ['b'],
+  )
 })
 
 test("a stranger's ticket, or one for a single run, hears nothing", async t => {
