@@ -75,6 +75,12 @@ def test_sparse_sites_of_fb77b2c3_resume_with_their_declared_scheduler():
     assert printed == Path("torch.expected.txt").read_text()
 
 
+def test_a_script_of_22090865_finds_its_unfinished_run_and_goes_on_as_it_did():
+    shutil.copytree(STORED.with_name("22090865"), ".", dirs_exist_ok=True)
+    printed = subprocess.check_output([sys.executable, "loop.py"], text=True, timeout=HANG_SECONDS)
+    assert numbers(printed) == pytest.approx(numbers(Path("torch.expected.txt").read_text()), abs=2e-3)
+
+
 @pytest.mark.filterwarnings("error")
 def test_a_position_opens_with_and_without_the_length_of_an_epoch():
     stored = STORED.with_name("fb77b2c3") / "torch-a/batches.pt"

@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from 'ava'
 import { parseInvitation } from '../../src/run/access/invitation.ts'
 import { fixIdentity } from '../support/fixed-identity.ts'
 import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
+import { spawnMurmur } from '../support/murmur-process.ts'
 import { fileHash, ggufWeightsHash, someLogits } from '../support/stored-values.ts'
 
 /** What release 54f69a79 computed. */
@@ -271,6 +272,10 @@ const INTERRUPTED: [release: string, run: string, steps: number[], flags: string
   ['59cbaf19', 'scratch', [43, 44], TEXTS],
   ['59cbaf19', 'expert', [21, 21], [EXAMPLES, '--data data/b.jsonl']],
   ['59cbaf19', 'mixture', [42, 40], TEXTS],
+  // These sites have answered their questions, so no flag repeats an answer.
+  ['22090865', 'lora', [12, 13], [EXAMPLES]],
+  ['22090865', 'stages', [10, 19, 11], [EXAMPLES]],
+  ['22090865', 'rule', [13, 13], [EXAMPLES, '--rule heavy-ball.mjs']],
 ]
 
 for (const [release, run, steps, flags] of INTERRUPTED) {
@@ -305,6 +310,30 @@ test.serial('an enrolled site of 274e7199 keeps its rounds and their models', as
     t.true(covers(found, JSON.parse(await text(`weekly.${command[0]}.json`))), JSON.stringify(found))
   }
 })
+
+for (const [release, round] of Object.entries({ '59cbaf19': 3, '22090865': 2 })) {
+  test.serial(`an enrolled site of ${release} trains the next round, and still redacts`, async t => {
+    await enter(t, release)
+    const parent = await storedId('weekly-a')
+    const organizer = await storedSite(t, 'weekly-a', 'start', '--round', 'next', '--min-sites', '2')
+    // The organizer has another port than it had, which is all that the site is told: it uses its stored ticket.
+    const [address] = (await organizer.printed(INVITATION)).split('#')
+    await fixIdentity('weekly-b', 'weekly-b')
+    const flags = ['--data', 'data/b.jsonl', '--bootstrap', address!, '--listen', '/ip4/127.0.0.1/tcp/0', ...CPU]
+    const site = spawnMurmur(t, ['join', '--stay', '-d', 'weekly-b', ...flags])
+    await site.object(({ message }) => message === `Joining round ${round}`)
+    const printed = Object.values(await organizer.ended).join('\n')
+    // The organizer of 22090865 is on its own list of enrolled sites.
+    t.notRegex(printed, /waiting for 3 peers/)
+    const [, model] = /^model ([0-9a-f]+), shared with site-b$/m.exec(printed)!
+    await site.object(({ result }) => Object(result).model?.startsWith(model))
+    t.regex(await text('weekly-b/run.yaml'), new RegExp(`^parent: .?${parent}`, 'm'))
+    t.like(JSON.parse(await text('weekly-b/own-data.json')), {
+      run: await storedId('weekly-a'),
+      reading: { redaction: { replace: true } },
+    })
+  })
+}
 
 test.serial('the experts of fb77b2c3 evaluate as they did, and its checkpoint of format 3 is verified', async t => {
   await enter(t, 'fb77b2c3')
