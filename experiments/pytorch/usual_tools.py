@@ -5,6 +5,7 @@ Each function imports only what it needs, since importing is part of the wait.
 
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
@@ -106,6 +107,9 @@ def checkpoint() -> None:
         tempfile.TemporaryDirectory(dir=".") as folder,
         murmur_mesh.start(model, optimizer, directory=folder, **options) as swarm,
     ):
+        # A checkpoint is skipped while the one before is being written, here that of the starting model.
+        while '"type":"checkpoint"' not in Path(folder, "events.jsonl").read_text():
+            time.sleep(0.2)
         optimizer.step()
         print("saving", flush=True)
         swarm.step(1.0)
