@@ -62,6 +62,7 @@ def site(args: argparse.Namespace, invitations: "Queue[str]", directory: str, is
     memory, in_mesh = PeakMemory(), 0.0
     options: murmur_mesh.Options = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True}
     options["directory"] = directory
+    options["allow_missing"] = True  # each site goes by its own clock, so one may end first
     with (
         murmur_mesh.start(model, optimizer, settings={"averaging.algorithm": "pairwise"}, **options)
         if is_founder
