@@ -38,9 +38,9 @@ function handlersOf(store: Store, exchanged: Exchanged): StreamHandlers {
       if (missed.exchanges.length > 0) exchanged(missed.exchanges.slice(-MISSED.most), MISSED.ms)
     },
     delta(delta) {
-      const { model, playing } = store.state
+      const { model, playing, deltas } = store.state
       const ms = (delta.time - (model.time ?? delta.time)) / (playing ? speedOf(store.state) : 1)
-      store.go(playing ? { at: Math.round(delta.time) } : {}, { model: applyDelta(model, delta) })
+      store.go(playing ? { at: Math.round(delta.time) } : {}, { model: applyDelta(model, delta), deltas: deltas + 1 })
       if (delta.exchanges.length > 0) exchanged(delta.exchanges, Math.min(DELTA_MS.most, Math.max(DELTA_MS.least, ms)))
     },
     run: run => store.update({ model: applyRun(store.state.model, run) }),

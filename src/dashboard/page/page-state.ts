@@ -19,6 +19,8 @@ export interface PageState {
   /** `closed`: the server said that it ends together with its run. */
   readonly connection: 'connecting' | 'open' | 'lost' | 'closed'
   readonly model: SwarmModel
+  /** How many deltas have come. A peer's records may be late, so a delta need not move the model's time. */
+  readonly deltas: number
   readonly answers: { readonly [Name in keyof Answers]?: Answer<Answers[Name]> }
 }
 
@@ -47,7 +49,7 @@ export class Store {
   #state: PageState
 
   constructor(link: LinkState) {
-    this.#state = { link, playing: false, connection: 'connecting', model: emptyModel, answers: {} }
+    this.#state = { link, playing: false, connection: 'connecting', model: emptyModel, deltas: 0, answers: {} }
   }
 
   get state(): PageState {

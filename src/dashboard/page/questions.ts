@@ -43,7 +43,7 @@ export function questionsOf(state: PageState): Questions {
         : undefined,
     curves: {
       subject: '',
-      version: phase === 'following' ? `${records} ${model.time}` : records,
+      version: phase === 'following' ? `${records} ${state.deltas}` : records,
       everyMs: CURVES_MS,
       ask: api.curves,
     },
@@ -56,7 +56,7 @@ function detailsOf(state: PageState, records: string): Questions {
   const { time, stream, peers } = state.model
   if (time === undefined) return {}
   const at = phaseOf(state) === 'following' ? undefined : time
-  const about = { subject: stream ?? `${time}`, version: stream ? `${time}` : records, everyMs: DETAILS_MS }
+  const about = { subject: stream ?? `${time}`, version: stream ? `${state.deltas}` : records, everyMs: DETAILS_MS }
   const id = selectedPeer(state)
   return {
     // A stream brings the later entries itself. More are fetched than listed, so that the page alone cuts a tie.
