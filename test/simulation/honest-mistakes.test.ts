@@ -100,8 +100,20 @@ test.serial('of twelve sites, also those that do not follow the mistaken one are
 })
 
 test.serial('`sites.tolerance` allows an intended difference', async t => {
+  const sites = { a: {}, b: {}, c: { rate: 20 } }
+  t.is((await trainLoops(sites)).said('c', 'site-differs').length, 1)
+  t.deepEqual((await trainLoops(sites, { 'sites.tolerance': 50 })).all('c', 'warning'), [])
+})
+
+test.serial('a site whose tolerated rate is too low to teach its classes is told so, and stays in', async t => {
   const run = await trainLoops({ a: {}, b: {}, c: { rate: 0.05 } }, { 'sites.tolerance': 50 })
-  t.deepEqual(run.all('c', 'warning'), [])
+  t.log(run.accuracy(['c']), run.accuracy(['a', 'b']))
+  t.true(run.accuracy(['c']) < run.accuracy(['a', 'b']) - 0.3)
+  t.deepEqual(
+    run.all('c', 'warning').map(({ reason }) => reason),
+    ['data-not-learned'],
+  )
+  t.deepEqual(run.result('a').missing, [])
 })
 
 test.serial('a secure run compares learning rates alone, and leaves nobody out', async t => {
