@@ -17,10 +17,13 @@ inBrowser(`a real swarm of ${PEERS} peers opens on its distribution, and ends wi
   const site = (i: number) => ['--name', `site-${i}`, '-d', join(folder, 'run', `${i}`), ...LOCAL]
   const founder = murmurInProcess('start', yaml, '--wait-for', `${PEERS}`, ...site(0))
   const invitation = await founder.printed(/(?<=join ')[^']+/)
+  // All peers share this thread, so on a busy machine the founder answers late.
   const joiners = Array.from({ length: PEERS - 1 }, (_, i) =>
-    murmurInProcess('join', invitation, '--data', text, ...site(i + 1)),
+    murmurInProcess('join', invitation, '--data', text, '--wait-timeout', '10m', ...site(i + 1)),
   )
-  await Promise.all([founder, ...joiners].map(({ ended }) => ended))
+  const peers = [founder, ...joiners]
+  t.teardown(() => Promise.allSettled(peers.map(peer => peer.stop())).then(() => {}))
+  await Promise.all(peers.map(({ ended }) => ended))
 
   const server = murmurInProcess('dashboard', join(folder, 'run'), '--port', '0')
   t.teardown(() => server.stop().then(() => {}))
