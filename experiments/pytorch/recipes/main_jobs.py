@@ -7,7 +7,6 @@ over that of its steps. experiments/README.md has the method.
 """
 
 import argparse
-import copy
 import json
 import subprocess
 from contextlib import closing
@@ -20,23 +19,25 @@ import torch
 import transformers
 from huggingface_hub import snapshot_download
 from main_figure import draw
-from problem import Problem
-from recipe import Recipe, Training
+from recipe import Recipe
 from results import Result, source_digest, stored_or_run
 from rows import ROWS
 from text_problems import DECODER
-from virtual_swarm import Loop, VirtualSwarm
+from virtual_arms import VirtualArms
+from virtual_swarm import VirtualSwarm
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 BUILT_IN = "built-in-odd"
-MAIN_JOBS = [BUILT_IN, "encoder-odd", "encoder-full", "gpt-fast"]
-RATIOS = [0.05, 5.0, 17.0]
+# Each row of the built-in trainer has its last arguments of virtual-peers.ts.
+BUILT_IN_ROWS = {BUILT_IN: [], "built-in-stages": ["stages"], "built-in-outage": ["outage"]}
+MAIN_JOBS = [*BUILT_IN_ROWS, "encoder-odd", "encoder-full", "gpt-fast"]
+RATIOS = [0.05, 17.0]
 
 
 class Arms:
     """Trains the arms of any row, unless their results are stored.
 
-    An arm is `alone`, `pooled` or a link's R. The built-in trainer's row also has `alone-1` to `alone-3`.
+    An arm is `alone`, `pooled` or a link's R. The built-in trainer's rows also have `alone-1` to `alone-3`.
     """
 
     def __init__(self, options: argparse.Namespace, swarm: VirtualSwarm) -> None:
@@ -49,43 +50,32 @@ class Arms:
         key: dict[str, object] = {"row": name, "arm": arm, "seed": seed, "rate": None}
         if not arm.startswith(("alone", "pooled")):
             key["label"] = self._label
-        if name == BUILT_IN:
-            return stored_or_run(self._options.results, key, partial(self._train_built_in, arm, seed))
+        elif name in BUILT_IN_ROWS:
+            # Without a swarm, these rows do not differ.
+            name = key["row"] = BUILT_IN
+        if name in BUILT_IN_ROWS:
+            return stored_or_run(self._options.results, key, partial(self._train_built_in, name, arm, seed))
         row = ROWS[name]
         recipe = replace(row.recipe, sites=self._options.sites or row.recipe.sites)
         rate = self._options.scale * row.rates[len(row.rates) // 2]
         key |= {"rate": rate, "recipe": str(recipe)}
         return stored_or_run(self._options.results, key, partial(self._train, recipe, rate, arm, seed))
 
-    def _train_built_in(self, arm: str, seed: int) -> Result:
+    def _train_built_in(self, name: str, arm: str, seed: int) -> Result:
         model = snapshot_download(DECODER, allow_patterns=["*.json", "*.txt", "model.safetensors"])
         script = Path(__file__).with_name("virtual-peers.ts")
         command = ["node", str(script), model, str(self._options.data / "banking77"), str(seed), arm]
+        command += BUILT_IN_ROWS[name]
         outcome: Result = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
         return outcome
 
     def _train(self, recipe: Recipe, rate: float, arm: str, seed: int) -> Result:
-        start: Problem = self._load(recipe, seed=seed)
-
-        def site() -> Training:
-            return Training(recipe, replace(start, model=copy.deepcopy(start.model)), rate, seed)
-
-        first = site()
-        if arm in ("alone", "pooled"):
-            list(first.steps(range(recipe.sites if arm == "pooled" else 1)))
-            return first.outcome()
-        sites = [first, *(site() for _ in range(recipe.sites - 1))]
-        loops = [Loop(each.problem.trained(), each.optimizer, each.steps([i])) for i, each in enumerate(sites)]
-        slowdown = self._swarm.train(loops, recipe.steps, float(arm), {"every": "auto"})
-        # Real peers also share statistics, such as those of batch normalization, and end with their mean.
-        for buffers in zip(*(each.problem.model.buffers() for each in sites), strict=True):
-            if buffers[0].is_floating_point():
-                buffers[0].copy_(torch.stack(buffers).mean(0))
-        return first.outcome() | {"time": slowdown}
+        arms = VirtualArms(self._swarm, recipe, self._load(recipe, seed=seed), rate, seed)
+        return arms.without_swarm(arm) if arm in ("alone", "pooled") else arms.sparse(float(arm))
 
 
 def line(arms: Arms, name: str, ratios: list[float], seeds: list[int]) -> str:
-    metric = "accuracy" if name == BUILT_IN else ROWS[name].metric
+    metric = "accuracy" if name in BUILT_IN_ROWS else ROWS[name].metric
     form = ".1%" if metric == "accuracy" else ".3f"
 
     def average(arm: str, key: str = metric) -> float:
@@ -115,7 +105,7 @@ def draw_sites(arms: Arms, seed: int, path: Path) -> None:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("data", type=Path)
-    parser.add_argument("--rows", nargs="+", choices=[BUILT_IN, *ROWS], default=MAIN_JOBS)
+    parser.add_argument("--rows", nargs="+", choices=[*BUILT_IN_ROWS, *ROWS], default=MAIN_JOBS)
     parser.add_argument("--ratios", nargs="*", type=float, default=RATIOS, help="values of R; none for each row's own")
     parser.add_argument("--seeds", nargs="+", type=int, default=[31, 32, 33])
     parser.add_argument("--scale", type=float, default=1.0, help="a factor on the rows' learning rates")
@@ -128,8 +118,8 @@ def parse_options() -> argparse.Namespace:
     )
     options = parser.parse_args()
     is_changed = options.scale != 1 or options.sites or not options.ratios or options.checkout != CHECKOUT
-    if BUILT_IN in options.rows and is_changed:
-        parser.error(f"{BUILT_IN} needs --ratios, and takes neither --scale, --sites nor --checkout")
+    if BUILT_IN_ROWS.keys() & options.rows and is_changed:
+        parser.error("the built-in rows need --ratios, and take neither --scale, --sites nor --checkout")
     return options
 
 
@@ -145,7 +135,7 @@ def main() -> None:
         arms = Arms(options, swarm)
         for name in options.rows:
             # The built-in trainer's base is not cut, so one seed of it takes as long as all other rows together.
-            seeds = options.seeds[:1] if name == BUILT_IN else options.seeds
+            seeds = options.seeds[:1] if name in BUILT_IN_ROWS else options.seeds
             print(line(arms, name, options.ratios or [ROWS[name].swarm.ratio], seeds), flush=True)
         if options.figure:
             draw_sites(arms, options.seeds[0], options.figure)

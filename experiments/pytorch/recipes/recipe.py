@@ -73,6 +73,19 @@ class Training:
             self._schedule.step()
             yield loss.item()
 
+    def summed_steps(self) -> Iterator[list[list[Tensor]]]:
+        """Yields all sites' gradients of each step, and then applies the first, which the caller has made the mean."""
+        self.problem.model.train()
+        trained = self.problem.trained()
+        for batches in zip(*map(self._batches, range(self.recipe.sites)), strict=True):
+            losses = (self.problem.loss(self.problem.training[rows]) for rows in batches)
+            gradients = [[each.contiguous() for each in torch.autograd.grad(loss, trained)] for loss in losses]
+            yield gradients
+            for value, mean in zip(trained, gradients[0], strict=True):
+                value.grad = mean
+            self.optimizer.step()
+            self._schedule.step()
+
     def outcome(self) -> dict[str, float]:
         """The test scores, and signs of two faults that they can hide: lost weight decay, and starved weights.
 

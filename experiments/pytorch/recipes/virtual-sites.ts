@@ -1,31 +1,44 @@
-// The peers of virtual_swarm.py: the real `sparse` averager, on simulated links in virtual time. Python trains, and sends each site's
-// parameters and second moments after every step. They come back with what the averager has submitted during that step.
+// The peers of virtual_swarm.py: the real averagers, on simulated links in virtual time. Python trains. Under `sparse` it sends each
+// site's parameters and second moments after every step, and they come back with what the averager has submitted during that step.
+// Under `all-reduce` it sends each site's gradient, and gets their mean.
 
 import { readSync, writeSync } from 'node:fs'
 import { rawBytes } from '../../../src/core/bytes/raw-bytes.ts'
 import { random } from '../../../src/core/math/random.ts'
+import { SLOWEST_LINK } from '../../../src/core/mesh/slowest-link.ts'
 import { layoutParameters } from '../../../src/core/model/layout.ts'
 import { VirtualTime } from '../../../src/core/time/virtual-time.ts'
 import { createArena } from '../../../src/core/vectors/arena.ts'
-import type { MomentShares, Moments, ParameterHost, Stamp } from '../../../src/core/vectors/parameters.ts'
+import {
+  type MomentShares,
+  type Moments,
+  type ParameterHost,
+  type Stamp,
+  sharedFloats,
+} from '../../../src/core/vectors/parameters.ts'
 import { addScaled, blend } from '../../../src/core/vectors/vector.ts'
+import { allReduce } from '../../../src/exchange/algorithms/all-reduce.ts'
 import { sparse } from '../../../src/exchange/algorithms/sparse.ts'
-import type { Contribution } from '../../../src/exchange/averager.ts'
+import type { AveragerFactory, Contribution } from '../../../src/exchange/averager.ts'
 import { createLinks } from '../../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../../src/network/simulation/simulated-network.ts'
 import { UNMIXED } from '../../../src/peer/progress/mixing.ts'
 import { averagingSwarm } from '../../../test/support/averaging-pair.ts'
 
 const STEP_MS = 500
+const { signal } = new AbortController()
 
 interface Job {
+  task: 'sparse' | 'fit' | 'sums'
   sites: number
   steps: number
   tensors: { name: string; shape: number[] }[]
   /** R: the steps that a link needs to send one byte a parameter. */
   ratio: number
-  settings: Parameters<typeof sparse>[0]
+  settings: object
 }
+
+const layoutOf = ({ tensors }: Job) => layoutParameters(tensors.map(tensor => ({ ...tensor, part: 'all' })))
 
 /** Like the PyTorch client, it answers at once, and changes the model at the end of the step. */
 class PipedLoop implements ParameterHost {
@@ -89,21 +102,27 @@ function send(values: Float32Array): void {
   for (let at = 0; at < bytes.length; ) at += writeSync(1, bytes.subarray(at))
 }
 
-async function train(job: Job, time: VirtualTime): Promise<void> {
-  const { sites, steps, ratio, settings } = job
-  const { tensors, length } = layoutParameters(job.tensors.map(tensor => ({ ...tensor, part: 'all' })))
-  const { signal } = new AbortController()
-  const ids = Array.from({ length: sites }, (_, i) => `peer-${String(i).padStart(3, '0')}`)
-  const loops = ids.map(() => new PipedLoop(length))
-  const speed = length / (ratio * STEP_MS)
+/**
+ * The milliseconds of a step. A sum counts as stuck on a link as slow as R = 17 makes that of a tiny model. So steps,
+ * transfers and latency then all get shorter by one factor, which changes no ratio.
+ */
+function stepMsOf(job: Job): number {
+  return job.task === 'sparse' ? STEP_MS : Math.min(STEP_MS, layoutOf(job).length / (job.ratio * 2 * SLOWEST_LINK))
+}
+
+/** Starts an averager at each site, on links of the job's R. */
+function connect(job: Job, time: VirtualTime, factory: AveragerFactory, hosts?: ParameterHost[]) {
+  const { tensors, length } = layoutOf(job)
+  const ids = Array.from({ length: job.sites }, (_, i) => `peer-${String(i).padStart(3, '0')}`)
+  const speed = length / (job.ratio * stepMsOf(job))
   const links = {
-    ...createLinks({ kind: 'uniform', latency: 10 }, ids, random(0)),
+    ...createLinks({ kind: 'uniform', latency: (10 * stepMsOf(job)) / STEP_MS }, ids, random(0)),
     bandwidth: () => ({ up: speed, down: speed }),
   }
   const network = simulatedNetwork({ time, random: random(1), links })
   const contribution: Contribution = {
     weight: () => 1,
-    period: () => Math.max(2, Math.floor(steps / 50)),
+    period: () => Math.max(2, Math.floor(job.steps / 50)),
     furthest: 1 / 2,
     moments: 'second',
     hasEqualSteps: true,
@@ -112,14 +131,22 @@ async function train(job: Job, time: VirtualTime): Promise<void> {
   // A busy processor, as beside a large model: the period stays at what the length of the run asks for.
   const processorTime = () => ({ thread: time.now(), process: time.now() })
   const common = { tensors, contribution, processorTime, isAlike: () => true }
-  const { peers, stop } = await averagingSwarm({
-    peers: sites,
+  return averagingSwarm({
+    peers: job.sites,
     groups: [length],
-    initial: () => [],
-    factory: given => sparse(settings)({ ...given, ...common, parameters: loops[ids.indexOf(given.transport.id)]! }),
+    initial: () => new Float32Array(length),
+    factory: given =>
+      factory({ ...given, ...common, parameters: hosts?.[ids.indexOf(given.transport.id)] ?? given.parameters }),
     clock: time,
     transportOf: id => network.transport(id),
   })
+}
+
+async function trainSparsely(job: Job, time: VirtualTime): Promise<void> {
+  const { sites, steps, settings } = job
+  const { length } = layoutOf(job)
+  const loops = Array.from({ length: sites }, () => new PipedLoop(length))
+  const { peers, stop } = await connect(job, time, sparse(settings), loops)
   for (let step = 1; step <= steps; step++) {
     for (const loop of loops) loop.endStep()
     for (const { averager } of peers) averager.onStep(step)
@@ -135,8 +162,46 @@ async function train(job: Job, time: VirtualTime): Promise<void> {
   send(Float32Array.of(slowdown))
 }
 
+/** Starts `all-reduce`. Each call of the result makes a step on the gradients that `fill` writes, and returns their mean. */
+async function summing(job: Job, time: VirtualTime) {
+  const { peers, layout, stop } = await connect(job, time, allReduce(job.settings))
+  const gradients = peers.map(() => sharedFloats(layout.length))
+  async function step(finished: number, fill: (gradient: Float32Array) => unknown): Promise<Float32Array> {
+    for (const gradient of gradients) fill(gradient)
+    await time.sleep(stepMsOf(job))
+    await Promise.all(peers.map(({ averager }, site) => averager.reduceGradient!(gradients[site]!, finished, signal)))
+    if (peers.some(({ averager }) => averager.counters.ok <= finished)) throw new Error('A sum has failed')
+    return gradients[0]!
+  }
+  return { step, stop }
+}
+
+/** Counts the synchronous steps that fit into the job's time. A sum's bytes hardly depend on its values, so noise serves. */
+async function stepsThatFit(job: Job, time: VirtualTime): Promise<number> {
+  const { step, stop } = await summing(job, time)
+  const draws = random(2)
+  const noise = Float32Array.from({ length: layoutOf(job).length }, () => draws.normal())
+  let begun = 0
+  while (time.now() <= job.steps * stepMsOf(job)) await step(begun++, gradient => gradient.set(noise))
+  await stop()
+  return begun - 1
+}
+
+async function trainInStep(job: Job, time: VirtualTime): Promise<void> {
+  const { step, stop } = await summing(job, time)
+  for (let finished = 0; finished < job.steps; finished++) send(await step(finished, receive))
+  send(Float32Array.of(time.now() / stepMsOf(job)))
+  await stop()
+}
+
+const TASKS = {
+  sparse: trainSparsely,
+  fit: async (job: Job, time: VirtualTime) => send(Float32Array.of(await stepsThatFit(job, time))),
+  sums: trainInStep,
+}
+
 for (;;) {
-  const job = JSON.parse(new TextDecoder().decode(receive(new Uint8Array(receive(new Uint32Array(1))[0]!))))
+  const job: Job = JSON.parse(new TextDecoder().decode(receive(new Uint8Array(receive(new Uint32Array(1))[0]!))))
   const time = new VirtualTime()
-  await time.run(train(job, time))
+  await time.run(TASKS[job.task](job, time))
 }

@@ -1,4 +1,4 @@
-"""Trains PyTorch loops under the real `sparse` averager in virtual time, so that the machine's load has no effect."""
+"""Trains PyTorch loops under the real averagers in virtual time, so that the machine's load has no effect."""
 
 import json
 import subprocess
@@ -29,6 +29,14 @@ class Loop(NamedTuple):
         return [self.optimizer.state[each].get("exp_avg_sq", torch.zeros_like(each)) for each in self.parameters]
 
 
+class Job(NamedTuple):
+    sites: int
+    steps: float
+    tensors: list[dict[str, object]]
+    ratio: float
+    settings: Mapping[str, object]
+
+
 class VirtualSwarm:
     """Talks to virtual-sites.ts in this checkout."""
 
@@ -40,10 +48,8 @@ class VirtualSwarm:
         self._input, self._output = self._process.stdin, self._process.stdout
 
     def train(self, loops: Sequence[Loop], steps: int, ratio: float, settings: Mapping[str, object]) -> float:
-        """Leaves the shared model in the first loop's parameters, and returns the time over that of the steps alone."""
-        link = {"ratio": ratio, "settings": settings}
-        job = json.dumps({"sites": len(loops), "steps": steps, "tensors": loops[0].tensors(), **link})
-        self._input.write(len(job).to_bytes(4, "little") + job.encode())
+        """Under `sparse`. Leaves the shared model in the first loop, and returns the time over that of the steps."""
+        self._begin("sparse", Job(len(loops), steps, loops[0].tensors(), ratio, settings))
         for loop in loops:
             self._send(loop.parameters)
         for _ in range(steps):
@@ -52,12 +58,34 @@ class VirtualSwarm:
                 state = loop.parameters + loop.second_moments()
                 self._send(state)
                 self._receive(state)
-        slowdown = torch.zeros(1)
-        self._receive([*loops[0].parameters, slowdown])
-        return float(slowdown)
+        self._receive(loops[0].parameters)
+        return self._number()
+
+    def steps_that_fit(self, job: Job) -> int:
+        """How many steps `all-reduce` makes in the time that the job's steps take without averaging."""
+        self._begin("fit", job)
+        return int(self._number())
+
+    def sum_gradients(self, job: Job, steps: Iterator[list[list[Tensor]]]) -> float:
+        """Under `all-reduce`. Replaces each step's first gradient by the mean, and returns the time in steps."""
+        self._begin("sums", job)
+        for gradients in steps:
+            self._send([tensor for gradient in gradients for tensor in gradient])
+            self._receive(gradients[0])
+        return self._number()
 
     def close(self) -> None:
         self._process.communicate()
+
+    def _begin(self, task: str, job: Job) -> None:
+        text = json.dumps({"task": task, **job._asdict()})
+        self._input.write(len(text).to_bytes(4, "little") + text.encode())
+        self._input.flush()
+
+    def _number(self) -> float:
+        number = torch.zeros(1)
+        self._receive([number])
+        return float(number)
 
     def _send(self, tensors: Sequence[Tensor]) -> None:
         self._input.write(b"".join(each.detach().numpy().data for each in tensors))
