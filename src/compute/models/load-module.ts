@@ -126,7 +126,7 @@ function realPath(path: string, module: string): string {
 function missing(path: string, problem: string, cause?: unknown, kind = 'model'): MurmurError {
   return new MurmurError({
     code: 'MODEL_MISSING',
-    message: `The ${kind} file ${path} is missing (${problem}): copy it from the peer that started the run, and pass its path with --${kind}`,
+    message: `The ${kind} file ${path} is missing (${problem}): a joiner can copy it from the peer that started the run, and pass its path with --${kind}`,
     details: { path },
     cause,
   })

@@ -123,7 +123,7 @@ async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortS
     if (announcer.fault) onNews(announcer.fault.message)
     if (hasLeft(paths.root, enrolment.group)) {
       readiness.state = { kind: 'left' }
-      onNews('This site has left, and trains no more. It stays reachable until the organizer has heard that')
+      onNews('This site has left, and trains no more. This command ends once it has told the organizer')
       continue
     }
     const { round, sequence = 0, isDisputed } = (await readAnnouncement(paths)) ?? {}

@@ -14,7 +14,7 @@ export const textsOf = ({ models, samples }: Comparison): Labelled[][] =>
   samples.map(({ prompt, reference, answers }) => [
     ['prompt', prompt],
     ['reference', reference],
-    ...answers.map(({ text, ended }, i): Labelled => [`${models[i]!.model}${ended ? '' : ' (did not end)'}`, text]),
+    ...answers.map(({ text, ended }, i): Labelled => [`${models[i]!.model}${ended ? '' : ' (answer cut off)'}`, text]),
   ])
 
 /** Returns the page of `murmur evaluate --html`, with the models' answers side by side. */

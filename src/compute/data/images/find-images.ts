@@ -35,7 +35,9 @@ export function findImages(folders: readonly string[], directory: string): Image
   const other = folders.find(path => !isFolder(path, directory))
   if (other !== undefined) {
     const path = resolve(directory, expandHome(other))
-    const message = `There is no folder of images ${path}; IDX files come as two paths, the images and their labels, and folders without data.labels`
+    const message = existsSync(path)
+      ? `${path} is a file, but this model trains on a folder of images, or on two IDX files: the images and their labels. A table of numbers needs your own PyTorch loop`
+      : `There is no folder of images ${path}; IDX files come as two paths, the images and their labels, and folders without data.labels`
     throw new MurmurError({ code: 'CORPUS_MISSING', message, details: { path } })
   }
   const skipped: SkippedFile[] = []

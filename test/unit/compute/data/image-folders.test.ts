@@ -60,6 +60,12 @@ test('other layouts are refused with their cause', async t => {
   await t.throwsAsync(survey({}), { message: /No images/ })
 })
 
+test('a table in place of images is refused with what to use instead', async t => {
+  const table = join(folderWith({ 'patients.csv': 'age,ill\n63,1\n' }), 'patients.csv')
+  await t.throwsAsync(surveyImages([table], '.', {}), { message: /patients\.csv is a file.*own PyTorch loop/ })
+  await t.throwsAsync(surveyImages([`${table}.gone`], '.', {}), { message: /^There is no folder of images/ })
+})
+
 test("a peer with some classes keeps the run's labels, and one with another class is refused", async t => {
   const data = await open({ 'bee/1.png': grey(10), 'cafe\u0301/1.png': grey(20) })
   t.deepEqual(Object.values(contents(data)).flat().sort(), ['10:1', '20:2'])
