@@ -10,12 +10,15 @@ import torch
 directory, *invitation = sys.argv[1:]
 model = torch.nn.Linear(1024, 1100)  # more than one frame of the bridge
 optimizer = torch.optim.AdamW(model.parameters())
+is_resumed = Path(directory).exists()
 options: murmur_mesh.Options = {
     "directory": directory,
-    "wait_for": 1 if Path(directory).exists() else 2,
+    "total_steps": 20 if is_resumed else 10,
+    "wait_for": 1 if is_resumed else 2,
+    "allow_missing": is_resumed,  # it then trains on without its partner
     "listen": "127.0.0.1:0",
     "mdns": False,
-    "linger": 1 if Path(directory).exists() else 600,
+    "linger": 1 if is_resumed else 600,
 }
 with (
     murmur_mesh.join(model, optimizer, invitation[0], **options)
