@@ -95,13 +95,6 @@ HELD_OUT = {
         rates=[0.06, 0.2, 0.6],
     ),
 }
-MORE_SITES = {
-    "encoder-ten": Row(
-        Recipe(partial(encoder), sites=10, data="disjoint", steps=100, batch=8),
-        Swarm(ratio=20, step_seconds=1.5),
-        rates=[5e-4],
-    ),
-}
 ODD_SITE = {
     "encoder-odd": Row(
         Recipe(partial(encoder, rank=8), sites=4, data="odd", steps=200, batch=8),
@@ -109,4 +102,4 @@ ODD_SITE = {
         rates=[3e-3],
     ),
 }
-ROWS = TUNING | HELD_OUT | MORE_SITES | ODD_SITE
+ROWS = TUNING | HELD_OUT | ODD_SITE
