@@ -14,7 +14,7 @@ withPython('PyTorch trains an expert as the engine does, and serves several adap
   const train = async (name: string, answer: string, backend: string, ...settings: string[]) => {
     const { data, validation } = siteFiles(answer)
     const flags = ['--base', base, '--data', ...data, '--validation', ...validation, '-d', join(root, name)]
-    const steps = ['--steps', '30', '--learning-rate', '0.01', '--backend', backend, '--threads', '1']
+    const steps = ['--steps', '30', '--learning-rate', '0.003', '--backend', backend, '--threads', '1']
     await murmurInProcess('train', ...flags, ...steps, ...settings.flatMap(each => ['--set', each])).ended
     return await openForUse(join(root, name, 'checkpoints'), () => {}, { audience: 'home' })
   }
