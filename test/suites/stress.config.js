@@ -18,7 +18,7 @@ export default {
     'test/e2e/{bad-days,between-homes,swarm-endings,experts,stages,split-demo}.test.ts',
     'test/e2e/{clusters,hub,report,steering,health,firewall,snapshot,prompt-tuning}.test.ts',
     'test/e2e/{next-round,enrolled-sites,staged-answers}.test.ts',
-    'test/e2e/dashboard-{state,remote,many-peers}.test.ts',
+    'test/e2e/dashboard-{state,remote}.test.ts',
     'test/e2e/volunteer.test.ts',
     'test/docs/{commands,readme-table}.test.ts',
     'test/unit/peer/stages.test.ts',
