@@ -19,7 +19,7 @@ Definition = ast.FunctionDef | ast.ClassDef
 
 
 def parse(module: str) -> ast.Module:
-    return ast.parse((PACKAGE / f"{module}.py").read_text(encoding="utf-8"))
+    return ast.parse((PACKAGE / f"{module.replace('.', '/')}.py").read_text(encoding="utf-8"))
 
 
 def definitions(module: str) -> dict[str, Definition]:
@@ -94,7 +94,7 @@ def reference() -> str:
     paragraphs = [INTRODUCTION]
     for name, module, node in sorted(exports(), key=lambda each: (isinstance(each[2], ast.ClassDef), each[0])):
         paragraphs += [
-            f"## [{name}](../../../python/src/murmur_mesh/{module}.py)",
+            f"## [{name}](../../../python/src/murmur_mesh/{module.replace('.', '/')}.py)",
             ast.get_docstring(node) or "",
             f"```python\n{signature(node)}\n```",
             table(node) if isinstance(node, ast.ClassDef) else "",

@@ -11,12 +11,12 @@ from support import LOCAL, PATIENT, together
 from torch import nn
 
 import murmur_mesh
-from murmur_mesh import _parameters
-from murmur_mesh._declared import DeclaredState
-from murmur_mesh._model import model_entries
-from murmur_mesh._moments import Moments
-from murmur_mesh._roles import Roles
-from murmur_mesh._site import Site
+from murmur_mesh._loop.declared import DeclaredState
+from murmur_mesh._model.model import model_entries
+from murmur_mesh._model.roles import Roles
+from murmur_mesh._tensors import parameters as _parameters
+from murmur_mesh._tensors.moments import Moments
+from murmur_mesh._tensors.ranks import Site
 
 STEPS = 30
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import torch
 from torch import nn
 
-from murmur_mesh._node import murmur_command
+from murmur_mesh._base.node import murmur_command
 
 LOOPBACK = "/ip4/127.0.0.1/tcp/0"
 NETWORK = {"listen": LOOPBACK, "mdns": False}

@@ -14,8 +14,8 @@ from transformers import Trainer, TrainingArguments
 
 import murmur_mesh
 import murmur_mesh.lightning
-from murmur_mesh._batches import Batches
-from murmur_mesh._connection import Connection
+from murmur_mesh._loop.batches import Batches
+from murmur_mesh._swarm.run_connection import Connection
 
 
 class Rows:

@@ -8,7 +8,8 @@ import torch
 from support import LOCAL, events, network, shift
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments
 
-from murmur_mesh import MurmurCallback, MurmurWarning, _joining
+from murmur_mesh import MurmurCallback, MurmurWarning
+from murmur_mesh._frameworks import joining as _joining
 
 
 def train(*callbacks, resume=None, kind=Trainer, **more):

@@ -15,9 +15,9 @@ from test_sharding import run_ranks
 from torch import nn
 
 import murmur_mesh
-from murmur_mesh._checkpoint import _mapped
-from murmur_mesh._pending import PendingFiles
-from murmur_mesh._site import Site
+from murmur_mesh._storage.checkpoint import _mapped
+from murmur_mesh._storage.pending import PendingFiles
+from murmur_mesh._tensors.ranks import Site
 
 # The peer reads a model of this size page by page, without a copy.
 LARGE = 1000

@@ -18,10 +18,10 @@ from transformers import Trainer, TrainingArguments
 
 import murmur_mesh
 import murmur_mesh.lightning
-from murmur_mesh._clipping import OwnClipping
-from murmur_mesh._pooling import Pooling
-from murmur_mesh._site import Site
-from murmur_mesh._training import Training
+from murmur_mesh._swarm.training import Training
+from murmur_mesh._tensors.clipping import OwnClipping
+from murmur_mesh._tensors.pooling import Pooling
+from murmur_mesh._tensors.ranks import Site
 
 
 def test_the_sum_is_clipped_also_across_two_optimizers_and_two_ranks():

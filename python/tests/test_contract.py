@@ -12,9 +12,9 @@ from torch.utils.data import DataLoader, DistributedSampler, IterableDataset
 
 import murmur_mesh
 from murmur_mesh import MurmurError, MurmurWarning
-from murmur_mesh._batches import Batches
-from murmur_mesh._declared import DeclaredState
-from murmur_mesh._site import Site
+from murmur_mesh._loop.batches import Batches
+from murmur_mesh._loop.declared import DeclaredState
+from murmur_mesh._tensors.ranks import Site
 
 SITE = Site(torch.device("cpu"))
 DATA = torch.randn(5, 4, 8, generator=torch.Generator().manual_seed(0))

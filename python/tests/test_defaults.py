@@ -18,10 +18,10 @@ from transformers import Trainer, TrainingArguments
 
 import murmur_mesh
 import murmur_mesh.lightning
-from murmur_mesh._classes import classes_of
-from murmur_mesh._declared import Schedule
-from murmur_mesh._model import model_entries
-from murmur_mesh._roles import Roles
+from murmur_mesh._loop.declared import Schedule
+from murmur_mesh._model.classes import classes_of
+from murmur_mesh._model.model import model_entries
+from murmur_mesh._model.roles import Roles
 
 
 def data(count, classes=None):
@@ -193,7 +193,9 @@ def test_a_script_resumes_only_its_own_unfinished_run(monkeypatch):
         Path(name).rename(Path("moved", name))
     monkeypatch.chdir("moved")
     assert Site(8).enter(**LOCAL).train().made == [6, 7, 8]
-    monkeypatch.setattr("murmur_mesh._script_runs._finished", {Path("runs").absolute(): 0})  # as in a new process
+    monkeypatch.setattr(
+        "murmur_mesh._storage.script_runs._finished", {Path("runs").absolute(): 0}
+    )  # as in a new process
     with pytest.warns(murmur_mesh.MurmurWarning, match="This is a new run"):
         assert Site(8).enter(**LOCAL).train(stop=1).made == [1]
 

@@ -22,7 +22,7 @@ from torch.utils.data import DataLoader, IterableDataset
 
 import murmur_mesh
 import murmur_mesh.lightning
-from murmur_mesh._batches import Batches
+from murmur_mesh._loop.batches import Batches
 
 STEPS, ROWS = 14, 12
 INPUTS = torch.randn(4 * ROWS, 4, generator=torch.Generator().manual_seed(0))

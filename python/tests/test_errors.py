@@ -22,7 +22,7 @@ QUESTION = "The run began with --secure. Go on? If so,"
 )
 def test_a_question_names_the_argument_that_says_yes(monkeypatch, flag, argument):
     peer = f"print('murmur: {QUESTION} add {flag}'); raise SystemExit(38)"
-    monkeypatch.setattr("murmur_mesh._peer.murmur_command", lambda: [sys.executable, "-c", peer])
+    monkeypatch.setattr("murmur_mesh._bridge.peer_process.murmur_command", lambda: [sys.executable, "-c", peer])
     with pytest.raises(murmur_mesh.AnswerNeeded) as raised:
         murmur_mesh.start(network(), None)
     shared = pickle.loads(pickle.dumps(raised.value))  # as other ranks get it

@@ -9,7 +9,7 @@ import torch
 from safetensors.torch import load_file
 from support import LOOPBACK, events, murmur, outputs, printed
 
-from murmur_mesh._node import murmur_command
+from murmur_mesh._base.node import murmur_command
 
 EXAMPLES = Path(__file__).parents[1] / "examples"
 HELP_DESK = Path(__file__).parents[2] / "texts/help-desk"

@@ -10,7 +10,7 @@ import torch
 from support import LOCAL, network, shift, train_step, vector
 
 import murmur_mesh
-from murmur_mesh._training import Training
+from murmur_mesh._swarm.training import Training
 
 KINDS = ["AdamW", "NAdam", "RAdam", "Adamax", "Adagrad", "Adadelta", "Adafactor", "RMSprop", "Rprop", "ASGD", "SGD"]
 

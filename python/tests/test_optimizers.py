@@ -10,8 +10,8 @@ import torch
 from support import HANG_SECONDS, LOCAL, events, network, shift, train_step, until
 
 import murmur_mesh
-from murmur_mesh._optimizer import WatchedOptimizer
-from murmur_mesh._site import Site
+from murmur_mesh._loop.optimizer import WatchedOptimizer
+from murmur_mesh._tensors.ranks import Site
 
 SITE = Site(torch.device("cpu"))
 

@@ -10,7 +10,7 @@ from support import LOCAL, events, train_step
 
 import murmur_mesh
 from murmur_mesh import MurmurError, MurmurWarning
-from murmur_mesh._training import Training
+from murmur_mesh._swarm.training import Training
 
 
 def private(model, optimizer=None, **more):

@@ -21,8 +21,8 @@ from support import (
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
 import murmur_mesh
-from murmur_mesh._evaluation import checked
-from murmur_mesh._node import murmur_command
+from murmur_mesh._base.node import murmur_command
+from murmur_mesh._loop.evaluation import checked
 
 
 def scorer(model, count):

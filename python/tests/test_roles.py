@@ -5,8 +5,8 @@ from torch import nn
 
 import murmur_mesh
 from murmur_mesh import MurmurError, MurmurWarning
-from murmur_mesh._model import model_entries
-from murmur_mesh._roles import Roles
+from murmur_mesh._model.model import model_entries
+from murmur_mesh._model.roles import Roles
 
 
 def hospital(site):

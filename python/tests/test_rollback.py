@@ -7,8 +7,8 @@ from support import LOCAL, PATIENT, events, murmur, together, until
 from test_sharding import build, run_ranks, train_step, weights
 
 import murmur_mesh
-from murmur_mesh._session import Session
-from murmur_mesh._turns import Turns
+from murmur_mesh._bridge.membership import Session
+from murmur_mesh._swarm.turns import Turns
 
 X = torch.randn(256, 8, generator=torch.Generator().manual_seed(0))
 Y = X.sum(1, keepdim=True)

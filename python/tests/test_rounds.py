@@ -8,7 +8,7 @@ import torch
 from support import NETWORK, PATIENT, murmur, network, train_step, vector
 
 import murmur_mesh
-from murmur_mesh._node import murmur_command
+from murmur_mesh._base.node import murmur_command
 
 SITE = """
 import os, sys, torch, murmur_mesh

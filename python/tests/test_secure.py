@@ -14,7 +14,7 @@ from torch.nn.parallel import DistributedDataParallel
 
 import murmur_mesh
 from murmur_mesh import MurmurError
-from murmur_mesh._batches import Batches
+from murmur_mesh._loop.batches import Batches
 
 STEPS = 24
 EXAMPLES = [100, 100, 200, 400]

@@ -20,8 +20,9 @@ from torch.distributed.tensor.parallel import ColwiseParallel, parallelize_modul
 from torch.nn.parallel import DistributedDataParallel
 
 import murmur_mesh
-from murmur_mesh import MurmurError, _termination
-from murmur_mesh._requests import Request
+from murmur_mesh import MurmurError
+from murmur_mesh._bridge.requests import Request
+from murmur_mesh._loop import termination as _termination
 
 STEPS = 24
 TOGETHER = {**LOCAL, "wait_for": 2, "wait_timeout": "120s"}

@@ -10,9 +10,9 @@ from torch import nn
 from torch.nn.functional import cross_entropy
 
 import murmur_mesh
-from murmur_mesh._model import Entry
-from murmur_mesh._moments import Moments
-from murmur_mesh._parameters import Parameters
+from murmur_mesh._tensors.entry import Entry
+from murmur_mesh._tensors.moments import Moments
+from murmur_mesh._tensors.parameters import Parameters
 
 CENTRES = 0.7 * torch.randn(6, 20, generator=torch.Generator().manual_seed(7))
 

@@ -13,7 +13,7 @@ from support import HANG_SECONDS, LOCAL
 from torch import nn
 
 import murmur_mesh
-from murmur_mesh._batches import Batches
+from murmur_mesh._loop.batches import Batches
 
 STORED = Path(__file__).parents[2] / "test/fixtures/stored/d663b0e6"
 

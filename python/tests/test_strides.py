@@ -5,11 +5,11 @@ import pytest
 import torch
 from torch import nn
 
-from murmur_mesh import _parameters
-from murmur_mesh._gradients import Gradients
-from murmur_mesh._model import Entry
-from murmur_mesh._moments import Moments
-from murmur_mesh._site import Site
+from murmur_mesh._tensors import parameters as _parameters
+from murmur_mesh._tensors.entry import Entry
+from murmur_mesh._tensors.gradients import Gradients
+from murmur_mesh._tensors.moments import Moments
+from murmur_mesh._tensors.ranks import Site
 
 LAYOUTS = {
     "channels_last 1x1": lambda new: new(4, 3, 1, 1).to(memory_format=torch.channels_last),

@@ -27,7 +27,9 @@ from support import (
 )
 
 import murmur_mesh
-from murmur_mesh import MurmurError, MurmurWarning, _parameters, _peer
+from murmur_mesh import MurmurError, MurmurWarning
+from murmur_mesh._bridge import peer_process as _peer
+from murmur_mesh._tensors import parameters as _parameters
 
 EAGER = {"averaging.every": 2}
 

@@ -8,9 +8,10 @@ from support import LOCAL, network, shift, vector
 from torch import nn
 
 import murmur_mesh
-from murmur_mesh import MurmurError, _parameters
-from murmur_mesh._model import model_entries, total_parameters, unwrap, vector_entries
-from murmur_mesh._roles import Roles
+from murmur_mesh import MurmurError
+from murmur_mesh._model.model import model_entries, total_parameters, unwrap, vector_entries
+from murmur_mesh._model.roles import Roles
+from murmur_mesh._tensors import parameters as _parameters
 
 
 def averaged_entries(model):

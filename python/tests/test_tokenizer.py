@@ -19,11 +19,11 @@ from transformers import (
 
 import murmur_mesh
 from murmur_mesh import MurmurError
-from murmur_mesh._frozen import Frozen
-from murmur_mesh._model import announcement, model_entries
-from murmur_mesh._roles import Roles
-from murmur_mesh._site import Site
-from murmur_mesh._tokenizer import describe_tokenizer, find_tokenizer
+from murmur_mesh._model.frozen import Frozen
+from murmur_mesh._model.model import announcement, model_entries
+from murmur_mesh._model.roles import Roles
+from murmur_mesh._model.tokenizer import describe_tokenizer, find_tokenizer
+from murmur_mesh._tensors.ranks import Site
 
 SIZES = {"vocab_size": 8, "hidden_size": 8, "intermediate_size": 8, "num_attention_heads": 2, "num_hidden_layers": 1}
 

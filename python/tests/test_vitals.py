@@ -7,9 +7,9 @@ from support import LOCAL, PATIENT, network, together, train_step, vector
 from torch import nn
 
 import murmur_mesh
-from murmur_mesh._model import model_entries
-from murmur_mesh._roles import Roles
-from murmur_mesh._vitals import Vitals
+from murmur_mesh._loop.vitals import Vitals
+from murmur_mesh._model.model import model_entries
+from murmur_mesh._model.roles import Roles
 
 
 class Loop:

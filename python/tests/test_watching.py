@@ -14,12 +14,12 @@ from support import HANG_SECONDS, network, shift, vector
 from torch import nn
 
 from murmur_mesh import MurmurError, MurmurWarning
-from murmur_mesh._frozen import Frozen, keep_all_ranks
-from murmur_mesh._model import model_entries
-from murmur_mesh._parameters import Parameters
-from murmur_mesh._reloads import Reloads
-from murmur_mesh._roles import Roles
-from murmur_mesh._site import Site
+from murmur_mesh._loop.reloads import Reloads
+from murmur_mesh._model.frozen import Frozen, keep_all_ranks
+from murmur_mesh._model.model import model_entries
+from murmur_mesh._model.roles import Roles
+from murmur_mesh._tensors.parameters import Parameters
+from murmur_mesh._tensors.ranks import Site
 
 
 def with_average():

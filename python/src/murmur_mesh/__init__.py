@@ -3,16 +3,16 @@
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ._errors import AnswerNeeded, MurmurError, MurmurWarning, RunEnded, SiteMissing
-from ._experiment import seed_site as _seed_site
-from ._result import Result
+from ._base.errors import AnswerNeeded, MurmurError, MurmurWarning, RunEnded, SiteMissing
+from ._base.experiment import seed_site as _seed_site
+from ._base.result import Result
 
 if TYPE_CHECKING:
-    from ._callback import MurmurCallback as MurmurCallback
-    from ._checkpoint import load
-    from ._compare import Comparison, compare
-    from ._options import Options
-    from ._swarm import Swarm, describe, join, start
+    from ._frameworks.callback import MurmurCallback as MurmurCallback
+    from ._loop.options import Options
+    from ._storage.checkpoint import load
+    from ._swarm.compare import Comparison, compare
+    from ._swarm.swarm import Swarm, describe, join, start
 
 __all__ = [
     "AnswerNeeded",
@@ -37,11 +37,11 @@ _seed_site()
 def __getattr__(name: str) -> object:
     # Lazy, so that the `murmur` command does not import torch, and only the callback needs transformers.
     modules = {
-        "MurmurCallback": "._callback",
-        "load": "._checkpoint",
-        "compare": "._compare",
-        "Comparison": "._compare",
+        "MurmurCallback": "._frameworks.callback",
+        "load": "._storage.checkpoint",
+        "compare": "._swarm.compare",
+        "Comparison": "._swarm.compare",
     }
     if name in modules or name in __all__:
-        return getattr(import_module(modules.get(name, "._swarm"), __name__), name)
+        return getattr(import_module(modules.get(name, "._swarm.swarm"), __name__), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

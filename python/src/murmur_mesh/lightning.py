@@ -12,12 +12,20 @@ from typing import TYPE_CHECKING, Any
 from torch.optim.lr_scheduler import LRScheduler
 from typing_extensions import Unpack
 
-from ._batches import Batches
-from ._declared import Schedule, advance
-from ._errors import SiteMissing, warn
-from ._joining import FinalWeights, Joining, close_for_now, examples_of, other_batches, saved_in, vote_to_stop
-from ._swarm import Options, Swarm
-from ._tokenizer import find_tokenizer
+from ._base.errors import SiteMissing, warn
+from ._frameworks.joining import (
+    FinalWeights,
+    Joining,
+    close_for_now,
+    examples_of,
+    other_batches,
+    saved_in,
+    vote_to_stop,
+)
+from ._loop.batches import Batches
+from ._loop.declared import Schedule, advance
+from ._model.tokenizer import find_tokenizer
+from ._swarm.swarm import Options, Swarm
 
 # The two distributions have classes of their own, and each refuses the other's.
 if not TYPE_CHECKING and "pytorch_lightning" in sys.modules and "lightning" not in sys.modules:

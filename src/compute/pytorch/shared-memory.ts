@@ -2,7 +2,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
 
 /**
- * Where to find the memory that a Python worker shares, a memfd; see python/src/murmur_mesh/_worker/shared_memory.py.
+ * Where to find the memory that a Python worker shares, a memfd; see python/src/murmur_mesh/_base/shared_memory.py.
  */
 export interface MemoryAddress {
   path: string

@@ -13,8 +13,8 @@ from contextlib import suppress
 from importlib.metadata import PackageNotFoundError, version
 from typing import Any
 
+from .._base.shared_memory import SharedMemory
 from . import Float16Overflow, Json, Refusal
-from .shared_memory import SharedMemory
 
 PROTOCOL = 2
 """Raised with every change of a request or reply. murmur refuses a worker with another version."""

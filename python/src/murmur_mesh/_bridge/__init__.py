@@ -1,0 +1,1 @@
+"""Starts the site's peer, and answers its requests."""

@@ -1,0 +1,1 @@
+"""Connects training frameworks to a swarm."""

@@ -1,0 +1,1 @@
+"""Watches the other objects of a user's loop: its optimizer, its data and its options."""

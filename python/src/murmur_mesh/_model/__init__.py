@@ -1,0 +1,1 @@
+"""Finds what of a user's model travels, and what else decides its output."""

@@ -1,0 +1,1 @@
+"""Writes and reads what a site keeps in its directory."""

@@ -1,0 +1,131 @@
+"""Gradient clipping that favours no site: docs/internals/decisions/pooled-steps.md."""
+
+import math
+from collections import deque
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+import torch
+from torch import Tensor
+from torch.nn.utils import clip_grad_norm_
+from torch.optim import SGD, Optimizer
+
+from .._base.errors import warn
+from .ranks import Site
+from .sharding import is_sharded, local
+
+# A loop's own clipping is judged by so many steps: its first ones beside other sites, and then one in so many.
+WATCHED_STEPS = 16
+
+
+class _Limit(NamedTuple):
+    parameters: list[Tensor]
+    max_norm: float
+    norm_type: float
+
+
+class Clipping:
+    """Serves `swarm.clip_grad_norm_`. All ranks make the same calls."""
+
+    def __init__(self) -> None:
+        self.is_used = False
+        self._norms: list[Tensor] = []
+        self._deferred: list[_Limit] = []
+
+    def clip(
+        self,
+        parameters: list[Tensor],
+        max_norm: float,
+        norm_type: float,
+        norms: Mapping[str, float],
+        optimizers: Sequence[Optimizer],
+    ) -> Tensor:
+        """`norms` come from the peer. Without them, this is PyTorch's own clipping."""
+        # Adaptive optimizers cancel a common factor, so they can do without it. SGD needs the limit.
+        if "common" not in norms and (not optimizers or any(isinstance(each, SGD) for each in optimizers)):
+            norms = {}
+        common = max(max_norm, norms.get("common", 0))
+        norm = clip_grad_norm_(parameters, max(common, norms.get("spike", 0)), norm_type)
+        if common > max_norm and (gradients := _gradients(parameters)):
+            torch._foreach_mul_(gradients, max_norm / common)
+        return self._note(norm)
+
+    def defer(self, parameters: list[Tensor], max_norm: float, norm_type: float) -> Tensor:
+        """Leaves the clipping to `clip_sum`, and returns the norm of this site's own gradient."""
+        same = set(parameters)
+        self._deferred = [each for each in self._deferred if set(each.parameters) != same]
+        self._deferred.append(_Limit(parameters, max_norm, norm_type))
+        return self._note(clip_grad_norm_(parameters, math.inf, norm_type))
+
+    def clipped_with(self, updated: set[Tensor]) -> set[Tensor]:
+        """These parameters, and those of other optimizers that share a norm with them."""
+        return updated.union(*(each.parameters for each in self._deferred if not updated.isdisjoint(each.parameters)))
+
+    def clip_sum(self, updated: set[Tensor]) -> None:
+        for limit in self._deferred:
+            if not updated.isdisjoint(limit.parameters):
+                clip_grad_norm_(*limit)
+        self._deferred = [each for each in self._deferred if updated.isdisjoint(each.parameters)]
+
+    def forget(self) -> None:
+        """Drops the limits of updates that were skipped."""
+        self._deferred = []
+
+    def has_overflowed(self) -> bool:
+        return not math.isfinite(self._joint_norm())
+
+    def take_norm(self) -> float:
+        """Of all that was clipped for the latest batch; NaN if nothing was."""
+        norm, self._norms = self._joint_norm() if self._norms else math.nan, []
+        return norm
+
+    def _joint_norm(self) -> float:
+        return math.hypot(*(float(getattr(each, "full_tensor", each.detach)()) for each in self._norms))
+
+    def _note(self, norm: Tensor) -> Tensor:
+        self.is_used = True
+        self._norms.append(norm)
+        return norm
+
+
+class OwnClipping:
+    """Warns once of a loop that clips by itself: its gradients change, but most have exactly the same norm."""
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self._seen: dict[int, deque[tuple[float, float]]] = {}
+        self._has_warned = False
+
+    def watch(self, parameters: Iterable[Tensor], step: int) -> None:
+        """All ranks call this together, with the parameters of one optimizer, before any sum of their gradients."""
+        parameters = list(parameters)
+        seen = self._seen.setdefault(min(map(id, parameters), default=0), deque(maxlen=WATCHED_STEPS))
+        if self._has_warned or (len(seen) == WATCHED_STEPS and step % WATCHED_STEPS):
+            return
+        own = _gradients(each for each in parameters if is_sharded(each) or self._site.is_leader)
+        own = [each for each in own if each.numel() and not each.is_sparse]
+        rounding = max((torch.finfo(each.dtype).eps for each in own), default=0)
+        # On a CPU, the infinity norm of a long tensor takes several times as long as its extremes.
+        extremes = [torch.stack(torch.aminmax(each.abs() if each.is_complex() else each)) for each in own]
+        squares, peak = self._site.sum(_norm(own, 2) ** 2, _norm(extremes, math.inf))
+        if 0 < squares < math.inf:
+            seen.append((math.sqrt(squares), peak))
+        if len(seen) < WATCHED_STEPS:
+            return
+        limit, tolerance = float(f"{max(seen)[0]:.2g}"), self._site.share(max(1e-4, rounding))
+        peaks = [peak for norm, peak in seen if abs(norm / limit - 1) < tolerance]
+        if 2 * len(peaks) > WATCHED_STEPS and max(peaks) > (1 + 10 * tolerance) * min(peaks):
+            self._has_warned = True
+            warn(
+                f"This loop clips most of its gradients to {limit:g} by itself, so a site with other data can be "
+                f"outvoted. Call swarm.clip_grad_norm_(model.parameters(), {limit:g}) instead, at every site"
+            )
+
+
+def _gradients(parameters: Iterable[Tensor]) -> list[Tensor]:
+    return [local(each.grad) for each in parameters if each.grad is not None]
+
+
+def _norm(tensors: list[Tensor], order: float) -> float:
+    norms = [torch.linalg.vector_norm(each, order).to(tensors[0].device, torch.float32) for each in tensors]
+    return float(torch.linalg.vector_norm(torch.stack(norms), order)) if norms else 0
