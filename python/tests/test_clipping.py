@@ -20,6 +20,7 @@ import murmur_mesh
 import murmur_mesh.lightning
 from murmur_mesh._swarm.training import Training
 from murmur_mesh._tensors.clipping import OwnClipping
+from murmur_mesh._tensors.moments import Floor
 from murmur_mesh._tensors.pooling import Pooling
 from murmur_mesh._tensors.ranks import Site
 
@@ -113,7 +114,7 @@ def test_from_step_20_the_second_moment_of_noise_is_that_of_the_pooled_batch(mak
     for step in range(1, 61):
         shared.grad = local.grad = torch.randn(2000)
         optimizer.step()
-        pooling.after_update(optimizer, step, 4)
+        pooling.after_update(optimizer, step, 4, 20)
         means[step] = float(optimizer.state[shared]["exp_avg_sq"].sum() / optimizer.state[local]["exp_avg_sq"].sum())
     assert [means[19], means[20], means[60]] == pytest.approx([1, 0.3, 0.29], abs=0.01)
 
@@ -124,8 +125,8 @@ def test_a_delta_keeps_the_gradient_that_came_meanwhile_and_bounds_the_step():
     training = Training(model, optimizer, {}, Path.cwd)
     training.unhook()
     moments, model.weight.grad = training.moments, torch.full((1, 2), 2.0)
-    moments.add("second", 0, np.float32([-100, -100]))
-    moments.add("first", 0, np.float32([1, 8]))
+    moments.add("second", 0, np.float32([-100, -100]), Floor(1 / 4, 1 / 8))
+    moments.add("first", 0, np.float32([1, 8]), Floor(1 / 4, 1 / 8))
     optimizer.step()
     assert moments.read("first", 0, 2).tolist() == [3, 10]
     moments.commit()

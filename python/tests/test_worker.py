@@ -235,8 +235,8 @@ def test_the_plan_counts_attention_where_no_kernel_fuses_it():
 
 
 def test_an_error_at_the_copy_to_the_host_keeps_its_cause():
-    worker, values = Worker(), Mock()
-    values.float().cpu.side_effect = RuntimeError("CUDA error: an illegal memory access\nFor debugging consider")
+    worker, values = Worker(), Mock(numel=lambda: 1)
+    values.flatten.side_effect = RuntimeError("CUDA error: an illegal memory access\nFor debugging consider")
     worker.model = Mock(evaluate=lambda: {"values": values})
     assert "illegal memory access" in worker.respond({"task": "evaluate"}, b"")[0]["error"]["message"]
 

@@ -50,12 +50,10 @@ class Loaded:
             patch.setattr("murmur_mesh._worker.loading.find_device", lambda: self.device)
             self.reply, result = self.worker.respond({"task": task, **fields}, values)
         assert "error" not in self.reply, self.reply
-        result = self.worker.shared.view(self.reply["shared"]) if "shared" in self.reply else result
         return torch.frombuffer(bytearray(result), dtype=torch.float32) if result else None
 
     def gradient(self, examples=EXAMPLES, **fields):
-        shares = self.worker.shared.address is not None
-        return self.ask("gradients", self.adapter, examples=examples, shareReply=shares, **fields)[:-1]
+        return self.ask("gradients", self.adapter, examples=examples, **fields)[:-1]
 
     def answers(self):
         return [

@@ -4,12 +4,13 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { Socket } from 'node:net'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
-import { openShared } from '../../compute/pytorch/shared-memory.ts'
 import { discard } from '../../core/debug-log.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { privateCache } from '../../core/files/cache-directory.ts'
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { readIfPresent } from '../../core/files/storage.ts'
+import { Frames } from '../../core/frames/frames.ts'
+import { openShared } from '../../core/frames/shared-memory.ts'
 import { abortable } from '../../core/time/deadline.ts'
 import { placeSchema } from '../../experiment/real/site-place.ts'
 import { findRun } from '../../peer/connection/find-run.ts'
@@ -30,8 +31,7 @@ import { parseCanonical } from '../../run/specification/canonical.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
 import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { Frames, parseMessage } from '../../tasks/bridge/frames.ts'
-import { BRIDGE_VERSION, type Hello, helloSchema } from '../../tasks/bridge/protocol.ts'
+import { BRIDGE_VERSION, type Hello, helloSchema, type PeerMessage } from '../../tasks/bridge/protocol.ts'
 import { RemoteTrainer } from '../../tasks/bridge/remote-trainer.ts'
 import { type PeerOptions, peerInit } from '../options/peer-options.ts'
 import type { LeadOptions } from '../options/round-options.ts'
@@ -157,7 +157,12 @@ export async function runBridge(
 ): Promise<void> {
   const { interrupt, signal } = context
   const { socket, chunks } = inheritedSocket()
-  const frames = new Frames(socket, chunks)
+  const frames = new Frames<PeerMessage>({
+    name: 'The training program',
+    output: socket,
+    chunks,
+    ended: () => new MurmurError({ code: 'TRAINER_FAILED', message: 'The training program has ended' }),
+  })
   const { hello, options } = inExperiment({ hello: await abortable(receiveHello(frames), signal), options: flags })
   const status = statusSink(frames)
   using _watch = setInterval(() => {
@@ -171,7 +176,8 @@ export async function runBridge(
   const announced = hello.invitation === undefined ? await asFounded(hello.trainer, directory) : hello.trainer
   if (templatesDiffer(announced, hello.trainer)) context.output.warn(OTHER_TEMPLATE)
   await using memory = hello.memory ? await openShared(hello.memory) : undefined
-  const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'), memory)
+  frames.memory = memory
+  const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'))
   const over = AbortSignal.any([signal, external.lost])
   const admission = await openGate(options, over)
   const role = hello.invitation === undefined ? 'founder' : 'joiner'
@@ -219,9 +225,9 @@ export async function runBridge(
 /**
  * Receives the program's first message. Its version is checked first, because another version may have other fields.
  */
-async function receiveHello(frames: Frames): Promise<Hello> {
+async function receiveHello(frames: Frames<PeerMessage>): Promise<Hello> {
   const hello = await frames.receive(z.looseObject({ version: z.int() }))
-  if (hello.version === BRIDGE_VERSION) return parseMessage(helloSchema, hello)
+  if (hello.version === BRIDGE_VERSION) return frames.parse(helloSchema, hello)
   const message = `The training program speaks version ${hello.version} of the bridge protocol, and this murmur version ${BRIDGE_VERSION}`
   throw new MurmurError({ code: 'PROTOCOL_MISMATCH', message })
 }
@@ -230,7 +236,7 @@ async function receiveHello(frames: Frames): Promise<Hello> {
  * Collects the peer's status from its events, and sends it to the program on `send`. A status also tells the program
  * that this process does not hang.
  */
-function statusSink(frames: Frames): RecordSink & { send(): void } {
+function statusSink(frames: Frames<PeerMessage>): RecordSink & { send(): void } {
   const status = { peers: 1, exchanges: 0, checkpoints: 0 }
   let done: number | undefined
   let order: 'end' | 'leave' | undefined
@@ -251,6 +257,6 @@ function statusSink(frames: Frames): RecordSink & { send(): void } {
   }
 }
 
-async function describe(frames: Frames, invitation: Invitation, signal: AbortSignal): Promise<void> {
+async function describe(frames: Frames<PeerMessage>, invitation: Invitation, signal: AbortSignal): Promise<void> {
   frames.send({ type: 'specification', specification: await describeRun(invitation, signal) })
 }

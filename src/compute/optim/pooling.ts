@@ -11,11 +11,11 @@ export const UNPOOLED: Pooling = { sites: 1, begins: false }
  * The first step that pools. Before it, the gradient that all sites share changes faster than momentum follows, so it would pass for
  * noise, and the steps would overshoot: docs/internals/decisions/pooled-steps.md.
  */
-const FIRST_STEP = 20
+export const FIRST_POOLED_STEP = 20
 
 /** Returns the pooling for a step, counted from 1. */
 export const poolingAt = (step: number, sites: number): Pooling =>
-  step < FIRST_STEP ? UNPOOLED : { sites, begins: step === FIRST_STEP }
+  step < FIRST_POOLED_STEP ? UNPOOLED : { sites, begins: step === FIRST_POOLED_STEP }
 
 /** Returns the factors in v <- keep2 v + gain2 g^2 + meanGain m^2. With one site, they are Adam's own. */
 export function secondMomentGains(

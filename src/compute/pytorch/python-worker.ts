@@ -1,19 +1,18 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
-import type { FileHandle } from 'node:fs/promises'
-import { copyBytes } from '../../core/bytes/copy-bytes.ts'
-import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import * as z from 'zod'
 import { type ErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
+import { Frames } from '../../core/frames/frames.ts'
+import { type MemoryAddress, openShared } from '../../core/frames/shared-memory.ts'
 import { addChildTime } from '../../core/machine/processor-time.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { withDeadline } from '../../core/time/deadline.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
-import { type MemoryAddress, openShared, readShared, writeShared } from './shared-memory.ts'
 
 export const INSTALL_PYTORCH =
   'run `pip install "./python[finetune]"` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it'
 
-/** The protocol's version, as in python/src/murmur_mesh/_worker/__main__.py, which describes the frames. */
-const PROTOCOL = 2
+/** The protocol's version, as in python/src/murmur_mesh/_worker/__main__.py. */
+const PROTOCOL = 3
 
 /** The deadline of a request, in case a device hangs. One step of a large model on a CPU can take most of an hour. */
 const DEADLINE_MS = 3 * 3_600_000
@@ -41,7 +40,13 @@ const PROGRESS = { absent: 0, started: 1, ranPython: 2, answered: 3 }
 /** The line that names an exception of Python or C++. */
 const EXCEPTION = /^([\w.]*(Error|Exception)|what\(\)):/
 
-export type Reply<Fields> = Fields & { values: Float32Array }
+/** A reply's fields, with its payload as float32 values and as the bytes under them. */
+export type Reply<Fields> = Fields & { values: Float32Array; bytes: Uint8Array }
+
+const replySchema = z.looseObject({
+  cpuMs: z.number().default(0),
+  error: z.object({ code: z.custom<ErrorCode>(), message: z.string() }).optional(),
+})
 
 interface Hello {
   protocol: number
@@ -51,9 +56,9 @@ interface Hello {
 
 interface RequestInit {
   /** The values sent with the request, such as the adapter's parameters. @default none: the adapter stays as it is */
-  values?: Float32Array | undefined
+  values?: ArrayBufferView | undefined
   /** Receives the reply's first values, even after an abort. The reply then holds the rest. */
-  into?: Float32Array | undefined
+  into?: ArrayBufferView | undefined
   signal?: AbortSignal | undefined
 }
 
@@ -64,11 +69,9 @@ export class PythonWorker implements AsyncDisposable {
   /** Resolves with the cause when the process has ended. */
   readonly ended: Promise<string>
   readonly #child: ChildProcessWithoutNullStreams
-  readonly #chunks: AsyncIterator<Uint8Array>
+  readonly #frames: Frames
   readonly #turn = new Semaphore(1)
   #hasAnswered = false
-  #shared: FileHandle | undefined
-  #unread: Uint8Array = new Uint8Array(0)
 
   private constructor(python: string) {
     // The module is not imported, because browser peers bundle the trainer too.
@@ -77,10 +80,14 @@ export class PythonWorker implements AsyncDisposable {
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       log = (log + text).slice(-LOG_LENGTH)
     })
-    // A write fails only if the process has ended, which reading the reply reports.
-    child.stdin.on('error', () => {})
     this.#child = child
-    this.#chunks = child.stdout[Symbol.asyncIterator]()
+    this.#frames = new Frames({
+      name: 'The PyTorch process',
+      output: child.stdin,
+      chunks: child.stdout[Symbol.asyncIterator](),
+      ended: async () =>
+        new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: `The PyTorch process has ended: ${await this.ended}` }),
+    })
     this.ended = new Promise<string>(resolve => {
       child.on('error', error => resolve(error.message))
       child.on('close', (code, signal) => {
@@ -106,7 +113,7 @@ export class PythonWorker implements AsyncDisposable {
           worker.request<Hello>('hello'),
         )
         if (protocol === PROTOCOL) {
-          if (memory) worker.#shared = await openShared(memory)
+          if (memory) worker.#frames.memory = await openShared(memory)
           return Object.assign(worker, { versions })
         }
         const text = `${python}: its murmur-mesh is not the version that this murmur needs`
@@ -152,8 +159,8 @@ export class PythonWorker implements AsyncDisposable {
     for (const stream of this.#child.stdio) stream?.destroy()
     await this.ended
     await this.#turn.run(async () => {
-      await this.#shared?.close()
-      this.#shared = undefined
+      await this.#frames.memory?.close()
+      this.#frames.memory = undefined
     })
   }
 
@@ -161,49 +168,18 @@ export class PythonWorker implements AsyncDisposable {
     await this.close()
   }
 
-  async #exchange<Fields>(request: object, values: Float32Array, into: Float32Array): Promise<Reply<Fields>> {
-    const memory = this.#shared
-    if (memory) await writeShared(memory, rawBytes(values))
-    const piped = memory ? new Uint8Array(0) : rawBytes(values)
-    const sharing = memory && { shared: values.byteLength, shareReply: into.length > 0 }
-    const json = new TextEncoder().encode(JSON.stringify({ ...request, ...sharing }))
-    const lengths = rawBytes(Uint32Array.of(json.length, piped.length))
-    for (const bytes of [lengths, json, piped]) this.#child.stdin.write(bytes)
-    const [jsonBytes, valueBytes] = await this.#read(new Uint32Array(2))
-    const reply: Fields & { cpuMs?: number; shared?: number; error?: { code: ErrorCode; message: string } } =
-      JSON.parse(new TextDecoder().decode(await this.#read(new Uint8Array(jsonBytes!))))
+  async #exchange<Fields>(request: object, payload: ArrayBufferView, into: ArrayBufferView): Promise<Reply<Fields>> {
+    let bytes = new Uint8Array(0)
+    const reply = await this.#frames.ask(request, { payload, replyBytes: Infinity }, () =>
+      this.#frames.receive(replySchema, ({ error }, length) => {
+        bytes = new Uint8Array(Math.max(0, length - into.byteLength))
+        return error ? [] : [into, bytes]
+      }),
+    )
     this.#hasAnswered = true
-    addChildTime(reply.cpuMs ?? 0)
+    addChildTime(reply.cpuMs)
     if (reply.error) throw new MurmurError({ ...reply.error, details: { backend: 'pytorch' } })
-    const rest = new Float32Array((reply.shared ?? valueBytes!) / 4 - into.length)
-    if (memory && reply.shared) {
-      await readShared(memory, rawBytes(into), 0)
-      await readShared(memory, rawBytes(rest), into.byteLength)
-    } else for (const part of [into, rest]) await this.#read(part)
-    return { ...reply, values: rest }
-  }
-
-  async #read<View extends ArrayBufferView>(into: View): Promise<View> {
-    const bytes = rawBytes(into)
-    const { length } = bytes
-    for (let at = 0; at < length; ) {
-      if (this.#unread.length === 0) this.#unread = await this.#nextChunk()
-      const piece = this.#unread.subarray(0, length - at)
-      copyBytes(bytes, at, piece)
-      at += piece.length
-      this.#unread = this.#unread.subarray(piece.length)
-    }
-    return into
-  }
-
-  async #nextChunk(): Promise<Uint8Array> {
-    // A failed read means that the process has ended, which the error below reports with its cause.
-    const next = await this.#chunks.next().catch(() => undefined)
-    if (next?.value) return next.value
-    throw new MurmurError({
-      code: 'BACKEND_UNAVAILABLE',
-      message: `The PyTorch process has ended: ${await this.ended}`,
-    })
+    return { ...(reply as Fields), bytes, values: new Float32Array(bytes.buffer, 0, Math.floor(bytes.length / 4)) }
   }
 }
 

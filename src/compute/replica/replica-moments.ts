@@ -15,7 +15,7 @@ type Visit = (own: Float32Array, shared: Float32Array, bias: number, kind: keyof
  * The floor under the second moment in `ParameterHost.addMoments`: `kept` of itself, and `cover` of the square of the
  * first moment's delta.
  */
-const LEAST = { kept: 1 / 4, cover: 1 / 8 }
+export const MOMENT_FLOOR = { kept: 1 / 4, cover: 1 / 8 }
 
 /**
  * Translates between a replica's optimizer state and the bias-corrected moments that peers average with their partners.
@@ -94,10 +94,14 @@ export class ReplicaMoments {
 }
 
 function addSecondMoment(own: Float32Array, first: Float32Array, second: Float32Array, bias: number): void {
-  const [{ fround }, cover] = [Math, LEAST.cover * bias]
+  const [{ fround }, cover] = [Math, MOMENT_FLOOR.cover * bias]
   const simd = simdFor(own.length, own, first, second)
   const done = simd ? own.length & ~3 : 0
-  simd?.loops.addSecondMoment(own.byteOffset, first.byteOffset, second.byteOffset, done, bias, LEAST.kept, cover)
+  simd?.loops.addSecondMoment(own.byteOffset, first.byteOffset, second.byteOffset, done, bias, MOMENT_FLOOR.kept, cover)
   for (let i = done; i < own.length; i++)
-    own[i] = Math.max(LEAST.kept * own[i]!, fround(cover * first[i]!) * first[i]!, own[i]! + fround(bias * second[i]!))
+    own[i] = Math.max(
+      MOMENT_FLOOR.kept * own[i]!,
+      fround(cover * first[i]!) * first[i]!,
+      own[i]! + fround(bias * second[i]!),
+    )
 }

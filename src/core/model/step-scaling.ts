@@ -18,3 +18,7 @@ export interface GradientNorms {
 }
 
 export const ALONE: StepScaling = { pooledSites: 1 }
+
+/** Returns the norms by which SGD may clip. Adam and Muon cancel a common factor, but SGD needs one, or else its limit. */
+export const normsForSgd = (norms: GradientNorms | undefined): GradientNorms | undefined =>
+  norms?.common === undefined ? undefined : norms

@@ -1,7 +1,7 @@
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { lowerMedian, median } from '../../core/math/median.ts'
 import type { Reputation } from '../../core/mesh/reputation.ts'
-import { ALONE, type GradientNorms, type StepScaling } from '../../core/model/step-scaling.ts'
+import { ALONE, type GradientNorms, normsForSgd, type StepScaling } from '../../core/model/step-scaling.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { hasSites } from '../../run/specification/sites.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
@@ -84,9 +84,8 @@ export class StepScaler {
       ...roster.followed().flatMap(site => (isLeftOut(site) ? [] : site.report?.gradientNorm)),
     ]
     if (!this.#swapsNorms || claims.every(claim => claim === null))
-      // Adam and Muon cancel a common factor, so they can do without the common norm. SGD needs the limit, and a user's
-      // loop knows its own optimizer.
-      return plan.isOwnLoop || this.#run.optimizer.kind !== 'sgd' ? { spike } : undefined
+      // A user's loop knows its own optimizer.
+      return plan.isOwnLoop || this.#run.optimizer.kind !== 'sgd' ? { spike } : normsForSgd({ spike })
     const told = claims.flatMap(claim => claim ?? [])
     const middle = (median(told) + lowerMedian(told)) / 2 || own
     return { common: Math.min(CLAIM_RANGE * own, Math.max(own / CLAIM_RANGE, middle)), spike }

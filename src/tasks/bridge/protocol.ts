@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import type { ReportEvent, RunResult } from '../../core/events/telemetry.ts'
-import type { StepScaling } from '../../core/model/step-scaling.ts'
+import type { GradientNorms, StepScaling } from '../../core/model/step-scaling.ts'
 import type { Moments } from '../../core/vectors/parameters.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import { classesSchema, fingerprintSchema, type LoopNews, readingsSchema } from '../../peer/member/vitals.ts'
@@ -8,7 +8,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The messages between a peer and the program that started it: docs/reference/external-trainers.md.
 
-export const BRIDGE_VERSION = 1
+export const BRIDGE_VERSION = 2
 
 /** The most float32 values in one message on the socket. */
 export const MAX_VALUES = 2 ** 20
@@ -41,15 +41,9 @@ const trainerSchema = tensorListSchema.omit({ baseSettings: true }).extend({
     })
     .optional(),
   rounded: z.record(z.string(), z.enum(['bfloat16', 'float16'])).optional(),
-  moments: z.boolean().optional(),
-  addsMoments: z.boolean().optional(),
-  scalesSteps: z.boolean().optional(),
   gradients: z.boolean().optional(),
-  recovers: z.boolean().optional(),
   keepsState: z.boolean().optional(),
-  checkpoints: z.boolean().optional(),
   evaluates: z.boolean().default(false),
-  evaluatesFirst: z.boolean().optional(),
   progress: z.object({ step: count, tokens: count }).optional(),
 })
 
@@ -74,7 +68,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     gradientNorm: real,
     readings: readingsSchema.optional().catch(undefined),
     skipped: z.boolean().optional(),
-    model: count.optional(),
+    model: count,
     stepMs: z.number().min(0),
     wallMs: z.number().gt(0),
   }),
@@ -108,7 +102,7 @@ export type PeerRequest =
   | { type: 'write'; offset: number }
   | { type: 'read-moment'; moment: keyof Moments; offset: number; length: number }
   | { type: 'mix-moment'; moment: keyof Moments; offset: number; share: number }
-  | { type: 'add-moment'; moment: keyof Moments; offset: number }
+  | { type: 'add-moment'; moment: keyof Moments; offset: number; kept: number; cover: number }
   | { type: 'read-gradient'; offset: number; length: number }
   | { type: 'write-gradient'; offset: number }
   | { type: 'evaluate' | 'rest' }
@@ -125,18 +119,18 @@ export interface OptimizerNews {
 }
 
 export type PeerMessage =
-  | (PeerRequest & { id: number; shared?: number })
+  | (PeerRequest & { id: number })
   | { type: 'specification'; specification: RunSpecification }
   | { type: 'listening'; run: string; directory: string; invitation: string | null; deadline?: true }
   | { type: 'fixed'; data: Record<string, string> }
   | { type: 'ready'; step: number; gradients?: true; sparse?: true; pairwise?: true; secure?: true }
   | ({ type: 'model'; id: number; step?: number } & OptimizerNews)
   | { type: 'hold'; id: number }
-  | ({ type: 'scaling' } & StepScaling)
+  | ({ type: 'scaling'; sgdNorms: GradientNorms | undefined; firstPooledStep: number } & StepScaling)
   | ({ type: 'news' } & LoopNews)
   | { type: 'proposed' }
   | { type: 'averaged'; id: number; skipped?: true }
-  | { type: 'run'; until: number | null; model?: number }
+  | { type: 'run'; until: number | null; model: number }
   | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number; order?: 'end' | 'leave' }
   | ({ type: 'result' } & RunResult)
   | ReportEvent

@@ -1,10 +1,9 @@
-import { readSync, writeSync } from 'node:fs'
-import type { FileHandle } from 'node:fs/promises'
-import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { FIRST_POOLED_STEP } from '../../compute/optim/pooling.ts'
+import { MOMENT_FLOOR } from '../../compute/replica/replica-moments.ts'
 import { discard } from '../../core/debug-log.ts'
-import { MurmurError } from '../../core/errors.ts'
+import type { Frames } from '../../core/frames/frames.ts'
+import { normsForSgd, type StepScaling } from '../../core/model/step-scaling.ts'
 import { abortable } from '../../core/time/deadline.ts'
-import { Semaphore } from '../../core/time/semaphore.ts'
 import type { Moments, SumName, SumOutcome } from '../../core/vectors/parameters.ts'
 import type {
   ExternalEvaluation,
@@ -14,22 +13,20 @@ import type {
 } from '../../peer/external/external-trainer.ts'
 import type { LoopNews, LoopNotes } from '../../peer/member/vitals.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
-import type { Frames } from './frames.ts'
 import {
   type AnnouncedTrainer,
   clientMessageSchema,
   MAX_SHARED,
   MAX_VALUES,
   type OptimizerNews,
+  type PeerMessage,
   type PeerRequest,
 } from './protocol.ts'
 
-/** The fewest values that go through shared memory. Fewer cross the socket just as fast. */
-const LEAST_SHARED = 2 ** 14
-
-interface Values {
-  into?: Float32Array
-  sent?: Float32Array
+interface Payloads {
+  sent?: ArrayBufferView
+  /** Receives the reply's payload. If its length is not known beforehand, this returns an array of so many bytes. */
+  into?: ArrayBufferView | ((bytes: number) => ArrayBufferView) | undefined
 }
 
 type Steps = Parameters<ExternalTrainer['run']>[0]
@@ -41,8 +38,8 @@ interface Running extends Steps {
 
 /**
  * The peer's proxy for the training loop of the program that started this process, such as a PyTorch script. It turns
- * calls into the messages of docs/reference/external-trainers.md. Optional methods exist only if the program has
- * announced that it supports them.
+ * calls into the messages of docs/reference/external-trainers.md. `evaluate` and `siteState` exist only if the
+ * program has announced them.
  */
 export class RemoteTrainer implements ExternalTrainer {
   readonly tensors: ExternalTrainer['tensors']
@@ -60,25 +57,19 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly totalParameters: ExternalTrainer['totalParameters']
   readonly progress: ExternalTrainer['progress']
   readonly evaluate: ExternalTrainer['evaluate']
-  readonly evaluatesFirst: ExternalTrainer['evaluatesFirst']
   readonly plan: ExternalTrainer['plan']
   readonly rounded: AnnouncedTrainer['rounded']
   readonly gradients: ExternalTrainer['gradients']
-  readonly readMoment: ExternalTrainer['readMoment']
-  readonly addMoment: ExternalTrainer['addMoment']
-  readonly scaleSteps: ExternalTrainer['scaleSteps']
-  readonly recover: ExternalTrainer['recover']
-  readonly onMoments: ExternalTrainer['onMoments']
   readonly siteState: ExternalTrainer['siteState']
-  readonly onCheckpoint: ExternalTrainer['onCheckpoint']
+  readonly evaluatesFirst = true
   readonly stepsWhenReady = true
   /** Called when the program withdraws its site for good. */
   onLeave: (() => Promise<void>) | undefined
-  readonly #frames: Frames
+  readonly #frames: Frames<PeerMessage>
   readonly #lost = new AbortController()
   /** Fires when the loop has ended without the final mean, and so answers nothing that waits for the end of a step. */
   readonly #stopped = new AbortController()
-  readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
+  readonly #awaited = new Map<number, { into: Payloads['into']; resolve(reply: ExternalEvaluation): void }>()
   #peer: LoopListener | undefined
   /** Everything that the loop has noted about itself. Notes may come before the peer has opened the run. */
   readonly #notes: LoopNotes = {}
@@ -91,17 +82,13 @@ export class RemoteTrainer implements ExternalTrainer {
   /** The last step that the loop has reported since `run` was called, which may be after that has resolved. */
   #made: number | undefined
   #isSecure = false
-  /** The client's shared memory, which one request uses at a time. */
-  readonly #memory: FileHandle | undefined
-  readonly #sharing = new Semaphore(1)
   #nextId = 0
   #running: Running | undefined
   #isFinished = false
   #gradient: Float32Array | undefined
 
   /** @param onStop called when the program asks the peer to leave without the final mean */
-  constructor(frames: Frames, announced: AnnouncedTrainer, onStop: () => void, memory?: FileHandle) {
-    this.#memory = memory
+  constructor(frames: Frames<PeerMessage>, announced: AnnouncedTrainer, onStop: () => void) {
     this.#frames = frames
     this.tensors = announced.tensors
     this.constants = announced.constants
@@ -117,14 +104,9 @@ export class RemoteTrainer implements ExternalTrainer {
     this.base = announced.base
     this.totalParameters = announced.totalParameters
     this.progress = announced.progress
-    this.evaluatesFirst = announced.evaluatesFirst
     this.plan = announced.plan
     this.rounded = announced.rounded
     this.gradients = announced.gradients
-    if (announced.recovers) {
-      this.recover = () => this.#replace({ reset: true })
-      this.onMoments = momentSteps => this.#replace({ momentSteps })
-    }
     if (announced.keepsState) {
       // A request fails only when the program is gone, which `lost` reports.
       const ask = async (request: PeerRequest): Promise<void> => void (await this.#ask(request).catch(() => {}))
@@ -134,10 +116,6 @@ export class RemoteTrainer implements ExternalTrainer {
         load: async folder => void ask({ type: 'load-state', folder }),
       }
     }
-    if (announced.checkpoints) this.onCheckpoint = (...checkpoint) => this.#checkpoint(...checkpoint)
-    if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
-    if (announced.addsMoments) this.addMoment = (...change) => this.#addMoment(...change)
-    if (announced.scalesSteps) this.scaleSteps = scaling => frames.send({ type: 'scaling', ...scaling })
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
     this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
   }
@@ -166,7 +144,7 @@ export class RemoteTrainer implements ExternalTrainer {
     for (const [offset, sent] of this.#chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
   }
 
-  async #readMoment(moment: keyof Moments, start: number, values: Float32Array): Promise<void> {
+  async readMoment(moment: keyof Moments, start: number, values: Float32Array): Promise<void> {
     for (const [offset, into] of this.#chunks(start, values))
       await this.#ask({ type: 'read-moment', moment, offset, length: into.length }, { into })
   }
@@ -176,9 +154,22 @@ export class RemoteTrainer implements ExternalTrainer {
       await this.#ask({ type: 'mix-moment', moment, offset, share }, { sent })
   }
 
-  async #addMoment(moment: keyof Moments, start: number, delta: Float32Array): Promise<void> {
+  async addMoment(moment: keyof Moments, start: number, delta: Float32Array): Promise<void> {
     for (const [offset, sent] of this.#chunks(start, delta))
-      await this.#ask({ type: 'add-moment', moment, offset }, { sent })
+      await this.#ask({ type: 'add-moment', moment, offset, ...MOMENT_FLOOR }, { sent })
+  }
+
+  scaleSteps(scaling: StepScaling): void {
+    const rules = { sgdNorms: normsForSgd(scaling.norms), firstPooledStep: FIRST_POOLED_STEP }
+    this.#frames.send({ type: 'scaling', ...scaling, ...rules })
+  }
+
+  recover(): void {
+    this.#replace({ reset: true })
+  }
+
+  onMoments(momentSteps: number): void {
+    this.#replace({ momentSteps })
   }
 
   onFixed(data: Record<string, string>): void {
@@ -197,7 +188,7 @@ export class RemoteTrainer implements ExternalTrainer {
       step,
       ...(run?.averagesGradients && { gradients: true }),
       ...(run?.isSparse && { sparse: true }),
-      ...(run?.isPairwise && this.recover && { pairwise: true }),
+      ...(run?.isPairwise && { pairwise: true }),
       ...(run?.isSecure && { secure: true }),
     })
   }
@@ -206,7 +197,6 @@ export class RemoteTrainer implements ExternalTrainer {
    * Tells the loop to hold while its model is replaced, so that it does not train on half of one. `#release` ends that.
    */
   #replace(news: OptimizerNews): void {
-    if (!this.recover) return
     if (!this.#replacing) this.#frames.send({ type: 'hold', id: ++this.#model })
     this.#replacing = { ...this.#replacing, ...news }
   }
@@ -240,12 +230,9 @@ export class RemoteTrainer implements ExternalTrainer {
     await abortable(promise, this.lost)
   }
 
-  /**
-   * Asks the loop to rest soon. Only a loop that `recovers` listens between its steps; any other rests at the end of
-   * its `run`.
-   */
+  /** Asks the loop to rest soon. */
   pause(): void {
-    if (this.recover && this.#running) this.#shorten(this.#running).catch(() => {}) // `lost` reports the failure
+    if (this.#running) this.#shorten(this.#running).catch(() => {}) // `lost` reports the failure
   }
 
   /**
@@ -266,14 +253,14 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 
   async halt(signal: AbortSignal): Promise<number | undefined> {
-    if (this.onCheckpoint && this.recover && !this.#stopped.signal.aborted) {
+    if (!this.#stopped.signal.aborted) {
       this.#replace({})
       await abortable(this.#askLoop({ type: 'rest' }), signal).catch(discard('waiting for the end of a step'))
     }
     return this.#made
   }
 
-  async #checkpoint(step: number, { isReplaced }: { isReplaced: boolean }): Promise<void> {
+  async onCheckpoint(step: number, { isReplaced }: { isReplaced: boolean }): Promise<void> {
     // The loop must first give its optimizer the state that goes with the new model.
     if (isReplaced && !this.#isFinished) this.#release(step)
     await this.#askLoop({ type: 'checkpoint', step })
@@ -285,11 +272,7 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 
   #permit(until: number): void {
-    this.#frames.send({
-      type: 'run',
-      until: until === Infinity ? null : until,
-      ...(this.recover && { model: this.#model }),
-    })
+    this.#frames.send({ type: 'run', until: until === Infinity ? null : until, model: this.#model })
   }
 
   /**
@@ -316,40 +299,26 @@ export class RemoteTrainer implements ExternalTrainer {
     this.#peer?.note(notes)
   }
 
-  /**
-   * Sends a request with its values, and waits for the reply. Many values go through shared memory, which copies them
-   * once, where the socket copies them three times.
-   */
-  async #ask(request: PeerRequest, { into, sent }: Values = {}): Promise<ExternalEvaluation> {
-    const memory = this.#memory
-    const shared = (into ?? sent)?.length ?? 0
-    if (!memory || shared < LEAST_SHARED) return await this.#send(request, { into, sent })
-    return await this.#sharing.run(async () => {
-      this.lost.throwIfAborted()
-      if (sent) copyThrough(memory, sent, writeSync)
-      const reply = await this.#send({ ...request, shared }, {})
-      if (into) copyThrough(memory, into, readSync)
-      return reply
-    })
+  /** Sends a request with its payload, and waits for the reply. */
+  async #ask(request: PeerRequest, { into, sent }: Payloads = {}): Promise<ExternalEvaluation> {
+    this.lost.throwIfAborted()
+    const id = this.#nextId++
+    const replyBytes = typeof into === 'function' ? Infinity : (into?.byteLength ?? 0)
+    const reply = new Promise<ExternalEvaluation>(resolve => this.#awaited.set(id, { into, resolve }))
+    return await this.#frames.ask({ ...request, id }, { payload: sent, replyBytes }, () => abortable(reply, this.lost))
   }
 
   *#chunks(offset: number, values: Float32Array): Generator<[offset: number, values: Float32Array]> {
-    const most = this.#memory ? MAX_SHARED : MAX_VALUES
+    const most = this.#frames.memory ? MAX_SHARED : MAX_VALUES
     for (let at = 0; at < values.length; at += most) yield [offset + at, values.subarray(at, at + most)]
-  }
-
-  #send(request: PeerRequest & { shared?: number }, { into, sent }: Values): Promise<ExternalEvaluation> {
-    const id = this.#nextId++
-    const reply = new Promise<ExternalEvaluation>(resolve => this.#awaited.set(id, { into, resolve }))
-    this.#frames.send({ ...request, id }, sent)
-    return abortable(reply, this.lost)
   }
 
   async #listen(onStop: () => void): Promise<never> {
     for (;;) {
-      const message = await this.#frames.receive(clientMessageSchema, message =>
-        message.type === 'reply' ? this.#awaited.get(message.id)?.into : undefined,
-      )
+      const message = await this.#frames.receive(clientMessageSchema, (message, bytes) => {
+        const into = message.type === 'reply' && this.#awaited.get(message.id)?.into
+        return into ? [typeof into === 'function' ? into(bytes) : into] : []
+      })
       switch (message.type) {
         case 'reply':
           this.#awaited.get(message.id)?.resolve(message)
@@ -357,7 +326,7 @@ export class RemoteTrainer implements ExternalTrainer {
           break
         case 'step':
           this.#made = message.step
-          if (!this.#running || (message.model ?? this.#model) !== this.#model) break
+          if (!this.#running || message.model !== this.#model) break
           this.#step = message.step
           this.#running.onStep(message)
           if (this.#running && message.step >= this.#running.until) this.#running.end()
@@ -399,21 +368,5 @@ export class RemoteTrainer implements ExternalTrainer {
           onStop()
       }
     }
-  }
-}
-
-/**
- * Copies values to or from the shared memory. It blocks, because a request's values take a few milliseconds, so waking
- * another thread for them would not pay.
- */
-function copyThrough(
-  { fd }: FileHandle,
-  values: Float32Array,
-  copy: (fd: number, bytes: Uint8Array, offset: number, length: number, position: number) => number,
-): void {
-  for (let at = 0, count = 0; at < values.byteLength; at += count) {
-    count = copy(fd, rawBytes(values), at, values.byteLength - at, at)
-    if (count === 0)
-      throw new MurmurError({ code: 'MESSAGE_INVALID', message: "The training program's shared memory is too short" })
   }
 }

@@ -5,7 +5,6 @@ import mmap
 import os
 import secrets
 import sys
-from typing import Any
 
 MFD_CLOEXEC = 1
 
@@ -35,11 +34,3 @@ class SharedMemory:
         file, self._file, self._mapped = self._file, -1, memoryview(b"")
         if file >= 0:
             os.close(file)
-
-    def write(self, values: Any) -> int:
-        """Copies a tensor straight from its device, as float32. Returns the bytes."""
-        import torch
-
-        view = self.view(4 * values.numel())
-        torch.frombuffer(view, dtype=torch.float32).copy_(values.flatten())
-        return len(view)

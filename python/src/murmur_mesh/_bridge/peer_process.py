@@ -1,10 +1,8 @@
 """One `murmur bridge` child process, and the client's side of its protocol (docs/reference/external-trainers.md)."""
 
-import json
 import math
 import os
 import socket
-import struct
 import subprocess
 import sys
 import threading
@@ -19,13 +17,12 @@ from typing import Any
 import numpy as np
 
 from .._base.errors import MurmurError, peer_error
+from .._base.frames import NOTHING, Frame, Frames
 from .._base.node import murmur_command
 from .._base.shared_memory import SharedMemory
-from .._tensors.transfer import Floats
 from .requests import KINDS, STATE_KINDS, Request, Requests, StateRequest
 
-PROTOCOL_VERSION = 1
-PREFIX = struct.Struct("<II")
+PROTOCOL_VERSION = 2
 MOST_SHARED = 2**23
 # A live peer sends its status twice a second. This also bounds the queue of unsent steps.
 SILENCE_SECONDS = 120.0
@@ -79,7 +76,7 @@ class Peer:
         self.evaluations: deque[int] = deque()
         self.news = threading.Event()
         self._requests = requests
-        self._outbox: SimpleQueue[tuple[Mapping[str, object], Floats | None] | None] = SimpleQueue()
+        self._outbox: SimpleQueue[tuple[Mapping[str, object], memoryview, Frame | None] | None] = SimpleQueue()
         self._heard = time.monotonic()
         self._cause = ""
         self._socket, theirs = _connected_pair()
@@ -95,6 +92,7 @@ class Peer:
                 creationflags=getattr(subprocess, "CREATE_NO_WINDOW", 0),  # the same on Windows: a console of its own
             )
         self._memory = SharedMemory()
+        self._frames = Frames(self._read_into, self._socket.sendall, self._memory)
         with suppress(OSError):  # without it, all values cross the socket
             if self._memory.address:
                 self._memory.view(4 * MOST_SHARED)
@@ -111,8 +109,12 @@ class Peer:
         run = self.latest.get("run")
         return None if run is None else run["until"] or math.inf
 
-    def send(self, message: Mapping[str, object], values: Floats | None = None) -> None:
-        self._outbox.put((message, values))
+    def send(self, message: Mapping[str, object]) -> None:
+        """A value that is a function is called just before it leaves, on another thread, so it may wait for a GPU."""
+        self._outbox.put((message, NOTHING, None))
+
+    def reply(self, request: Frame, payload: memoryview = NOTHING, **fields: object) -> None:
+        self._outbox.put(({"type": "reply", "id": request.message["id"], **fields}, payload, request))
 
     def has_ended(self) -> bool:
         if time.monotonic() - self._heard > SILENCE_SECONDS:
@@ -140,8 +142,7 @@ class Peer:
     def _receive(self) -> None:
         try:
             while True:
-                text, size = PREFIX.unpack(self._read(PREFIX.size))
-                self._handle(json.loads(self._read(text)), np.frombuffer(self._read(size), np.float32))
+                self._handle(self._frames.receive())
                 self._heard = time.monotonic()
                 self.news.set()
         except (EOFError, ConnectionError):
@@ -149,43 +150,41 @@ class Peer:
         except Exception as error:  # the child would wait for its reply for ever
             self._fail(f"the model could not be read or changed: {error!r}")
 
-    def _handle(self, message: dict[str, Any], values: Floats) -> None:
+    def _handle(self, frame: Frame) -> None:
+        message = frame.message
         match message["type"]:
             case kind if kind in KINDS and self._requests:
-                if shared := message.get("shared"):
-                    values = np.frombuffer(self._memory.view(4 * shared), np.float32)
+                is_read = kind.startswith("read")
+                room = self._frames.room(frame, 4 * message["length"]) if is_read else frame.payload
+                values = np.frombuffer(room, np.float32)
                 if kind == "add" and message["scale"] != 1:
                     values *= message["scale"]
                 fields: dict[str, Any] = {"length": len(values)}
                 fields |= {key: message[key] for key in Request._fields if key in message}
                 read = self._requests.answer(Request(kind, **fields), values)
-                self.send({"type": "reply", "id": message["id"]}, None if shared else read)
+                self.reply(frame, NOTHING if read is None else read.data)
             case kind if kind in STATE_KINDS and self._requests:
                 request = StateRequest(kind, Path(message.get("folder", "")), message.get("step", 0))
-                self._requests.states.append((request, lambda: self.send({"type": "reply", "id": message["id"]})))
+                self._requests.states.append((request, lambda: self.reply(frame)))
             case "evaluate":
                 self.evaluations.append(message["id"])
             case other:
                 self.latest[other] = message
 
-    def _read(self, size: int) -> bytearray:
-        data = bytearray(size)
-        rest = memoryview(data)
-        while rest:
-            # One call for all of it: after each, this thread has to win the GIL back from the loop.
-            if not (count := self._socket.recv_into(rest, 0, socket.MSG_WAITALL)):
-                raise EOFError
-            rest = rest[count:]
-        return data
+    def _read_into(self, rest: memoryview) -> int:
+        # One call for all of it: after each, this thread has to win the GIL back from the loop.
+        return self._socket.recv_into(rest, 0, socket.MSG_WAITALL)
 
     def _transmit(self) -> None:
-        with suppress(OSError):  # the loop notices that the child has ended
+        try:
             while item := self._outbox.get():
-                message, values = item
-                text = json.dumps({key: _finite(value) for key, value in message.items()}, default=str).encode()
-                self._socket.sendall(PREFIX.pack(len(text), 0 if values is None else values.nbytes) + text)
-                if values is not None:
-                    self._socket.sendall(values.data)
+                message, payload, request = item
+                fields = {key: value() if callable(value) else value for key, value in message.items()}
+                self._frames.send(fields, payload, request)
+        except OSError:
+            pass  # The loop notices that the child has ended.
+        except Exception as error:  # The child would wait for this message for ever.
+            self._fail(f"a message could not be sent: {error!r}")
 
     def _print(self, *, quiet: bool) -> None:
         assert self.process.stdout
@@ -198,10 +197,6 @@ class Peer:
                 elif is_warning or not quiet:
                     with suppress(OSError, ValueError):  # the pipe must be drained even without a terminal
                         sys.stderr.write(f"[murmur] {text}\n")
-
-
-def _finite(value: object) -> object:
-    return None if isinstance(value, float) and not math.isfinite(value) else value
 
 
 def _flags(options: Mapping[str, object]) -> list[str]:

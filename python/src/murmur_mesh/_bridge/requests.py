@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from .._base.errors import MurmurError, warn
 from .._loop.reloads import Reloads
 from .._tensors.gradients import Gradients
-from .._tensors.moments import Moments
+from .._tensors.moments import Floor, Moments
 from .._tensors.parameters import Parameters
 from .._tensors.sharding import own_rank
 from .._tensors.transfer import Floats
@@ -36,6 +36,8 @@ class Request(NamedTuple):
     length: int = 0
     moment: str = "first"
     share: float = 0
+    kept: float = 0
+    cover: float = 0
 
 
 class StateRequest(NamedTuple):
@@ -133,7 +135,7 @@ class Requests:
             case "mix-moment":
                 self._moments.mix(request.moment, request.offset, values, request.share)
             case "add-moment":
-                self._moments.add(request.moment, request.offset, values)
+                self._moments.add(request.moment, request.offset, values, Floor(request.kept, request.cover))
         return None
 
     def _serve(self) -> None:
@@ -192,10 +194,10 @@ class Requests:
 
 
 def _encoded(request: Request) -> NDArray[Any]:
-    kind, offset, length, moment, share = request
-    return np.array([CODES.index(kind), offset, length, moment == "second", share], np.float64)
+    kind, offset, length, moment, *numbers = request
+    return np.array([CODES.index(kind), offset, length, moment == "second", *numbers], np.float64)
 
 
 def _decoded(header: NDArray[Any]) -> Request:
-    kind, offset, length, is_second, share = header.tolist()
-    return Request(CODES[int(kind)], int(offset), int(length), "second" if is_second else "first", share)
+    kind, offset, length, is_second, *numbers = header.tolist()
+    return Request(CODES[int(kind)], int(offset), int(length), "second" if is_second else "first", *numbers)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from torch import Tensor
-from torch.optim import Optimizer
+from torch.optim import SGD, Optimizer
 
 from .._base.errors import MurmurError, warn
 from .._base.experiment import SlowSteps
@@ -71,9 +71,9 @@ class Steps:
     def clip(self, parameters: list[Tensor], max_norm: float, norm_type: float) -> Tensor:
         if self._optimizer and self._optimizer.average:
             return self._clipping.defer(parameters, max_norm, norm_type)
-        norms = self._turns.known.get("scaling", {}).get("norms", {})
-        optimizers = self._optimizer.optimizers if self._optimizer else []
-        return self._clipping.clip(parameters, max_norm, norm_type, norms, optimizers)
+        is_adaptive = self._optimizer and not any(isinstance(each, SGD) for each in self._optimizer.optimizers)
+        norms = self._turns.known.get("scaling", {}).get("norms" if is_adaptive else "sgdNorms", {})
+        return self._clipping.clip(parameters, max_norm, norm_type, norms)
 
     def is_complete(self) -> bool:
         """Whether the latest batch has ended a step: the optimizer has made an update, or the loop has skipped it."""
@@ -125,8 +125,9 @@ class Steps:
             update.begin()
 
     def _after_update(self, optimizer: Optimizer) -> None:
-        sites = self._turns.known.get("scaling", {}).get("pooledSites", 1)
-        self._pooling.after_update(optimizer, self._connection.steps + 1, sites)
+        if scaling := self._turns.known.get("scaling"):
+            step = self._connection.steps + 1
+            self._pooling.after_update(optimizer, step, scaling["pooledSites"], scaling["firstPooledStep"])
         if self._optimizer and not self._optimizer.average:
             self._watch_clipping(updated_by(optimizer))
 

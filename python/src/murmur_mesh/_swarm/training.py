@@ -90,14 +90,7 @@ class Training:
         if self.frozen.unsaved:
             trainer |= self.frozen.unsaved.describe() | {"baseConfig": base_config(self.model)}
         trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)
-        return trainer | {
-            "moments": True,
-            "addsMoments": True,
-            "scalesSteps": True,
-            "evaluatesFirst": True,
-            "recovers": True,
-            "checkpoints": True,
-        }
+        return trainer
 
     def batches_of(self, loader: Iterable[Any] | Callable[[int], Iterable[Any]], resumed: Path | None) -> Batches[Any]:
         if self.batches is None or self.batches.loader is not loader:

@@ -2,13 +2,12 @@
 
 import math
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 import torch
 from torch import Tensor
 from torch.nn.utils import clip_grad_norm_
-from torch.optim import SGD, Optimizer
 
 from .._base.errors import warn
 from .ranks import Site
@@ -32,18 +31,8 @@ class Clipping:
         self._norms: list[Tensor] = []
         self._deferred: list[_Limit] = []
 
-    def clip(
-        self,
-        parameters: list[Tensor],
-        max_norm: float,
-        norm_type: float,
-        norms: Mapping[str, float],
-        optimizers: Sequence[Optimizer],
-    ) -> Tensor:
+    def clip(self, parameters: list[Tensor], max_norm: float, norm_type: float, norms: Mapping[str, float]) -> Tensor:
         """`norms` come from the peer. Without them, this is PyTorch's own clipping."""
-        # Adaptive optimizers cancel a common factor, so they can do without it. SGD needs the limit.
-        if "common" not in norms and (not optimizers or any(isinstance(each, SGD) for each in optimizers)):
-            norms = {}
         common = max(max_norm, norms.get("common", 0))
         norm = clip_grad_norm_(parameters, max(common, norms.get("spike", 0)), norm_type)
         if common > max_norm and (gradients := _gradients(parameters)):

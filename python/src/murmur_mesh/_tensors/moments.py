@@ -20,11 +20,17 @@ Key = tuple[int, str]
 """The index of a piece, and "first" or "second"."""
 
 PENDING_VALUES = 2**24
-# A late delta may exceed what is left of the second moment. That keeps this share of itself, and of the square of the
-# first moment's delta, which bounds the step.
-LEAST_KEPT, LEAST_COVER = 1 / 4, 1 / 8
 # In torch, and in bitsandbytes.
 ADAM_NAMES = ("exp_avg", "exp_avg_sq"), ("state1", "state2")
+
+
+class Floor(NamedTuple):
+    """A late delta may exceed what is left of the second moment. The peer says how much of that must stay."""
+
+    kept: float
+    """The share of itself."""
+    cover: float
+    """The share of the square of the first moment's delta, which bounds the step."""
 
 
 class _Place(NamedTuple):
@@ -54,6 +60,7 @@ class Moments:
         self._rank = own_rank()
         # What waits for the next commit: a moment loses this share of itself, and gains the stashed values.
         self._shares: dict[_Place, float] = {}
+        self._floor = Floor(0, 0)
         self._stash = Stash[_Place](min(2 * parameters.length, PENDING_VALUES), folder)
         # Of devices that only the loop's thread may read: what was asked for, and what the loop then copied.
         self._wanted: set[Key] = set()
@@ -92,9 +99,13 @@ class Moments:
 
     def mix(self, moment: str, offset: int, values: Floats, share: float) -> None:
         if share > 0:
-            self.add(moment, offset, values, replacing=share)
+            self._queue(moment, offset, values, replacing=share)
 
-    def add(self, moment: str, offset: int, values: Floats, *, replacing: float = 0) -> None:
+    def add(self, moment: str, offset: int, values: Floats, floor: Floor) -> None:
+        self._floor = floor
+        self._queue(moment, offset, values, replacing=0)
+
+    def _queue(self, moment: str, offset: int, values: Floats, *, replacing: float) -> None:
         """`replacing` is the share of the moment that gives way to that share of the values."""
         with self._lock:
             self.is_held |= replacing == 1
@@ -119,7 +130,7 @@ class Moments:
             for batch in batches((place for place in shares if place.key in found), _length):
                 arrived = {place: torch.from_numpy(self._stash.get(place)) for place in batch}
                 for place, values in move(arrived, lambda place: found[place.key][0].device).items():
-                    _change(place, values, shares[place], found)
+                    _change(place, values, shares[place], found, self._floor)
             self._stash.clear()
             wanted |= found.keys() & self._copies.keys()
             for batch in batches((_Place(key, 0, self._parameters.pieces[key[0]].length) for key in wanted), _length):
@@ -186,7 +197,9 @@ class Moments:
         return self._groups.get(key, 0)
 
 
-def _change(place: _Place, values: Tensor, share: float, found: Mapping[Key, tuple[Tensor, float]]) -> None:
+def _change(
+    place: _Place, values: Tensor, share: float, found: Mapping[Key, tuple[Tensor, float]], floor: Floor
+) -> None:
     (tensor, bias), (index, moment) = found[place.key], place.key
     with _editing(tensor, place) as own:
         if share == 1:
@@ -194,10 +207,10 @@ def _change(place: _Place, values: Tensor, share: float, found: Mapping[Key, tup
         elif share or moment == "first":
             own.mul_(1 - share).add_(values, alpha=bias)
         else:
-            torch.maximum(own.add(values, alpha=bias), own * LEAST_KEPT, out=own)
+            torch.maximum(own.add(values, alpha=bias), own * floor.kept, out=own)
     if not share and moment == "first" and (second := found.get((index, "second"))):
         with _editing(second[0], place) as own:
-            own.clamp_(min=values.square().mul_(LEAST_COVER * second[1]))
+            own.clamp_(min=values.square().mul_(floor.cover * second[1]))
 
 
 @contextmanager

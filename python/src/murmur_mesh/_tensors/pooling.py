@@ -9,9 +9,6 @@ from torch.optim import Adam, AdamW, Optimizer
 from .sharding import local
 from .transfer import batches, download, is_capturing
 
-# Before this step, the gradient that all sites share changes faster than momentum follows, and would pass for noise.
-FIRST_STEP = 20
-
 
 class Pooling:
     """Each rank changes only the state that it holds."""
@@ -21,12 +18,12 @@ class Pooling:
         self._converted: set[Optimizer] = set()  # an optimizer may update several times in a step
 
     @torch.no_grad()
-    def after_update(self, optimizer: Optimizer, step: int, sites: float) -> None:
+    def after_update(self, optimizer: Optimizer, step: int, sites: float, first_step: int) -> None:
         """Replaces the g^2 that the second moment took by g^2 / sites + (1 - 1 / sites) m^2. Steps count from 1."""
-        if step < FIRST_STEP or sites <= 1 or not isinstance(optimizer, Adam | AdamW) or is_capturing():
+        if step < first_step or sites <= 1 or not isinstance(optimizer, Adam | AdamW) or is_capturing():
             return
-        begins = step == FIRST_STEP and optimizer not in self._converted
-        self._converted = self._converted | {optimizer} if step == FIRST_STEP else set()
+        begins = step == first_step and optimizer not in self._converted
+        self._converted = self._converted | {optimizer} if step == first_step else set()
         for group in optimizer.param_groups:
             stepped = [each for each in group["params"] if each in self._averaged and each.grad is not None]
             for batch in batches((each for each in stepped if "exp_avg_sq" in optimizer.state[each]), Tensor.numel):

@@ -1,24 +1,21 @@
-"""Answers requests on stdin until it closes. A frame is two lengths, JSON, and float32 values.
+"""Answers requests on stdin until it closes, in the frames of `_base/frames.py`."""
 
-A frame with `shared` has that many bytes of values in shared memory instead. `shareReply` asks for such a reply.
-"""
-
-import json
 import os
 import signal
-import struct
 import sys
 import time
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from importlib.metadata import PackageNotFoundError, version
 from typing import Any
 
+from .._base.frames import NOTHING, Frames, fresh_room
 from .._base.shared_memory import SharedMemory
 from . import Float16Overflow, Json, Refusal
 
-PROTOCOL = 2
+PROTOCOL = 3
 """Raised with every change of a request or reply. murmur refuses a worker with another version."""
-LENGTHS = struct.Struct("<II")
 
 
 def versions() -> dict[str, str]:
@@ -37,22 +34,26 @@ class Worker:
     def __init__(self) -> None:
         self.shared = SharedMemory()
 
-    def respond(self, request: Json, piped: bytearray) -> tuple[Json, memoryview]:
-        """The reply, and its values for the pipe."""
+    def respond(
+        self, request: Json, payload: memoryview, room: Callable[[int], memoryview] = fresh_room
+    ) -> tuple[Json, memoryview]:
+        """The reply, and the bytes of its tensor `values`: floats as float32, and other types as they are."""
         try:
-            size, shares_reply = request.pop("shared", 0), request.pop("shareReply", False)
-            reply = self.answer(values=self.shared.view(size) if size else memoryview(piped), **request)
-            # A kernel's error surfaces only at these copies.
-            if (values := reply.pop("values", None)) is not None:
-                if not shares_reply:
-                    return reply, memoryview(values.float().cpu().numpy())
-                reply["shared"] = self.shared.write(values)
+            reply = self.answer(values=memoryview(payload), **request)
+            if (values := reply.pop("values", None)) is not None and values.numel():
+                import torch
+
+                dtype = torch.float32 if values.is_floating_point() else values.dtype
+                result = room(dtype.itemsize * values.numel())
+                # A kernel's error surfaces only at this copy, which comes straight from the device.
+                torch.frombuffer(result, dtype=dtype).copy_(values.flatten())
+                return reply, result
         except Refusal as error:
             reply = {"error": {"code": error.code, "message": str(error)}}
         except Exception as error:
             message = f"PyTorch failed with {type(error).__name__}: {' '.join(str(error).split())[:400]}"
             reply = {"error": {"code": "BACKEND_UNAVAILABLE", "message": message}}
-        return reply, memoryview(b"")
+        return reply, NOTHING
 
     def answer(self, task: str, values: memoryview, **request: Any) -> Json:
         if task in ("probe", "verify", "load"):
@@ -122,21 +123,16 @@ def main() -> None:
     requests, replies = os.fdopen(0, "rb"), os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)  # libraries print
     worker = Worker()
+    frames = Frames(requests.readinto, replies.write, worker.shared)
     reported = 0.0
-    values = bytearray()
-    while lengths := requests.read(LENGTHS.size):
-        text_bytes, value_bytes = LENGTHS.unpack(lengths)
-        request = json.loads(requests.read(text_bytes))
-        if len(values) != value_bytes:  # fresh pages cost more than the copy
-            values = bytearray(value_bytes)
-        requests.readinto(values)
-        reply, result = worker.respond(request, values)
-        spent = time.process_time() - reported
-        reported += spent
-        text = json.dumps({**reply, "cpuMs": 1000 * spent}).encode()
-        replies.write(LENGTHS.pack(len(text), result.nbytes) + text)
-        replies.write(result)
-        replies.flush()
+    with suppress(EOFError):
+        while True:
+            request = frames.receive()
+            reply, result = worker.respond(request.message, request.payload, partial(frames.room, request))
+            spent = time.process_time() - reported
+            reported += spent
+            frames.send({**reply, "cpuMs": 1000 * spent}, result, request)
+            replies.flush()
 
 
 if __name__ == "__main__":
