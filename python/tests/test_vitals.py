@@ -31,7 +31,7 @@ class Loop:
             self.model[0].running_var += partner
             self.model[1].weight += partner
         self.steps += 1
-        return {f"{each['measure']} {each['of']}".strip(): each["value"] for each in self.vitals.take(self.steps)}
+        return {f"{each['measure']} {each['of']}".strip(): each["value"] for each in self.vitals.take(self.steps)()}
 
 
 @pytest.fixture
@@ -71,7 +71,7 @@ def test_a_hand_written_warm_up_gives_its_slope_and_then_its_rate(loop):
 def test_a_loop_that_resumes_after_a_plateau_still_names_its_full_rate(loop):
     loop.optimizer.param_groups[0]["lr"] = 0.005
     with closing(Vitals([], lambda: [loop.optimizer], private=False)) as resumed:
-        assert resumed.take(111) == [{"measure": "rate", "of": "SGD", "value": 0.005, "ceiling": 0.5}]
+        assert resumed.take(111)() == [{"measure": "rate", "of": "SGD", "value": 0.005, "ceiling": 0.5}]
 
 
 @pytest.mark.parametrize(

@@ -20,6 +20,7 @@ from murmur_mesh._model.model import model_entries
 from murmur_mesh._model.roles import Roles
 from murmur_mesh._tensors.parameters import Parameters
 from murmur_mesh._tensors.ranks import Site
+from murmur_mesh._tensors.streams import ReadOrder
 
 
 def with_average():
@@ -90,7 +91,7 @@ def test_adalora_saves_the_ranks_of_all_sites():
 
 
 def watched():
-    reloads = Reloads(model := network(), list(model.parameters()))
+    reloads = Reloads(model := network(), list(model.parameters()), ReadOrder([]))
     reloads.guards_reads = True
     reloads.note("swarm")
     return model, reloads
@@ -146,6 +147,6 @@ def test_a_read_waits_until_a_swap_is_undone(is_declared):
 @pytest.mark.filterwarnings("ignore::FutureWarning")
 def test_a_scripted_model_is_watched_too():
     watch(model := torch.jit.script(network())).check()
-    reloads = Reloads(model, list(model.parameters()))
+    reloads = Reloads(model, list(model.parameters()), ReadOrder([]))
     load(model, 1)
     assert reloads.is_found()

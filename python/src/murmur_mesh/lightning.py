@@ -26,6 +26,7 @@ from ._loop.batches import Batches
 from ._loop.declared import Schedule, advance
 from ._model.tokenizer import find_tokenizer
 from ._swarm.swarm import Options, Swarm
+from ._tensors.transfer import number
 
 # The two distributions have classes of their own, and each refuses the other's.
 if not TYPE_CHECKING and "pytorch_lightning" in sys.modules and "lightning" not in sys.modules:
@@ -120,7 +121,7 @@ class MurmurCallback(pl.Callback):
         if not (self.swarm and self._is_open):
             return
         loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
-        self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
+        self.swarm.step(math.nan if loss is None else number(loss) * trainer.accumulate_grad_batches)
         self._follow_plan(self.swarm, trainer)
         # Lightning does not know of the steps that a resumed or late site has skipped.
         is_moved = self._stops_early or self.swarm._turns.moves > 0

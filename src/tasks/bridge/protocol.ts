@@ -105,7 +105,7 @@ export type PeerRequest =
   | { type: 'add-moment'; moment: keyof Moments; offset: number; kept: number; cover: number }
   | { type: 'read-gradient'; offset: number; length: number }
   | { type: 'write-gradient'; offset: number }
-  | { type: 'evaluate' | 'rest' }
+  | { type: 'evaluate' | 'rest' | 'ping' }
   | { type: 'checkpoint'; step: number }
   | { type: 'save-state' | 'load-state'; folder: string }
 

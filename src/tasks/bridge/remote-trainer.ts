@@ -237,7 +237,7 @@ export class RemoteTrainer implements ExternalTrainer {
 
   /**
    * Lowers the step limit of a run to just ahead of the loop. The loop may pass a new limit before it hears of it. It
-   * has heard when it answers a later request, and the next step may be under way by then, so the limit holds if it is
+   * has heard when it answers a later `ping`, and the next step may be under way by then, so the limit holds if it is
    * still two steps ahead. Otherwise this tries again with twice the margin.
    */
   async #shorten(running: Running): Promise<void> {
@@ -245,7 +245,7 @@ export class RemoteTrainer implements ExternalTrainer {
       const until = Math.min(running.until, this.#step! + margin)
       this.#permit(until)
       if (until === running.until) return
-      await this.read(0, new Float32Array(1))
+      await this.#ask({ type: 'ping' })
       if (this.#step! + 2 > until) continue
       running.until = until
       return

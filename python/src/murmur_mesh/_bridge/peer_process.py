@@ -77,6 +77,7 @@ class Peer:
         self.news = threading.Event()
         self._requests = requests
         self._outbox: SimpleQueue[tuple[Mapping[str, object], memoryview, Frame | None] | None] = SimpleQueue()
+        self._in_order: SimpleQueue[Mapping[str, object] | None] = SimpleQueue()
         self._heard = time.monotonic()
         self._cause = ""
         self._socket, theirs = _connected_pair()
@@ -98,7 +99,7 @@ class Peer:
                 self._memory.view(4 * MOST_SHARED)
                 hello = {**hello, "memory": self._memory.address}
         self.send({"type": "hello", "version": PROTOCOL_VERSION, "pid": os.getpid(), **hello})
-        tasks = (self._receive, self._transmit, lambda: self._print(quiet=quiet))
+        tasks = (self._receive, self._complete, self._transmit, lambda: self._print(quiet=quiet))
         self._threads = [threading.Thread(target=task, name="murmur", daemon=True) for task in tasks]
         for thread in self._threads:
             thread.start()
@@ -111,9 +112,10 @@ class Peer:
 
     def send(self, message: Mapping[str, object]) -> None:
         """A value that is a function is called just before it leaves, on another thread, so it may wait for a GPU."""
-        self._outbox.put((message, NOTHING, None))
+        self._in_order.put(message)
 
     def reply(self, request: Frame, payload: memoryview = NOTHING, **fields: object) -> None:
+        """Partners wait for it, so it overtakes messages that wait for a GPU."""
         self._outbox.put(({"type": "reply", "id": request.message["id"], **fields}, payload, request))
 
     def has_ended(self) -> bool:
@@ -127,6 +129,7 @@ class Peer:
         """Ends the child if it still runs. Returns why it ended, with exit code 0 if that was in order."""
         self.process.kill()
         code = self.process.wait()
+        self._in_order.put(None)
         self._outbox.put(None)
         for thread in self._threads:
             thread.join(5)
@@ -165,7 +168,9 @@ class Peer:
                 self.reply(frame, NOTHING if read is None else read.data)
             case kind if kind in STATE_KINDS and self._requests:
                 request = StateRequest(kind, Path(message.get("folder", "")), message.get("step", 0))
-                self._requests.states.append((request, lambda: self.reply(frame)))
+                self._requests.states.append((request, lambda: self.send({"type": "reply", "id": message["id"]})))
+            case "ping":
+                self.send({"type": "reply", "id": message["id"]})
             case "evaluate":
                 self.evaluations.append(message["id"])
             case other:
@@ -175,16 +180,18 @@ class Peer:
         # One call for all of it: after each, this thread has to win the GIL back from the loop.
         return self._socket.recv_into(rest, 0, socket.MSG_WAITALL)
 
-    def _transmit(self) -> None:
+    def _complete(self) -> None:
         try:
-            while item := self._outbox.get():
-                message, payload, request = item
+            while message := self._in_order.get():
                 fields = {key: value() if callable(value) else value for key, value in message.items()}
-                self._frames.send(fields, payload, request)
-        except OSError:
-            pass  # The loop notices that the child has ended.
+                self._outbox.put((fields, NOTHING, None))
         except Exception as error:  # The child would wait for this message for ever.
-            self._fail(f"a message could not be sent: {error!r}")
+            self._fail(f"a step could not be measured: {error!r}")
+
+    def _transmit(self) -> None:
+        with suppress(OSError):  # the loop notices that the child has ended
+            while item := self._outbox.get():
+                self._frames.send(*item)
 
     def _print(self, *, quiet: bool) -> None:
         assert self.process.stdout

@@ -21,6 +21,7 @@ from .._loop.declared import Schedule, advance
 from .._model.tokenizer import find_tokenizer
 from .._swarm.swarm import Options, Swarm
 from .._tensors.sharding import unsupported
+from .._tensors.transfer import number
 from .joining import FinalWeights, Joining, close_for_now, examples_of, other_batches, saved_in, vote_to_stop
 
 
@@ -79,7 +80,7 @@ class MurmurCallback(TrainerCallback):
 
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         assert self.swarm
-        self.swarm.step(sum(map(float, self._losses)) if self._losses else self._logged_loss, self._tokens)
+        self.swarm.step(sum(map(number, self._losses)) if self._losses else self._logged_loss, self._tokens)
         self._losses, self._tokens = [], 0
         agreement = self.swarm._agreement
         if self._follows_plan:

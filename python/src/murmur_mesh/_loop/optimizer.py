@@ -16,7 +16,7 @@ from .._base.errors import MurmurError, warn
 from .._base.files import save_file
 from .._tensors.ranks import Site
 from .._tensors.sharding import is_a, is_sharded, local, unsupported
-from .._tensors.transfer import download, strided
+from .._tensors.transfer import Number, download, number, strided
 from .optimizer_state import clear, load, make_state, read, stored, updated_by
 from .scaler import watch_scalers
 from .weight_copies import WeightCopies
@@ -47,12 +47,12 @@ class WatchedOptimizer:
         """Parameters whose state is not the same at all ranks."""
         self.before_step: Callable[[], None] | None = None
         self.after_step: Callable[[], None] | None = None
-        self.after_update: Callable[[Optimizer], None] | None = None
-        """Called with an optimizer, without its wrappers, that has updated its state."""
+        self.after_update: Callable[[Optimizer, Number], None] | None = None
+        """Called with an optimizer, without its wrappers, that has stepped, and whether its gradients overflowed."""
         self.average: Average | None = None
         self.has_scaler = False
-        self.has_overflowed = False
-        """Whether GradScaler has left out an update. `Skips` resets it after each step."""
+        self.overflows: Number = 0
+        """Above 0 if GradScaler has left out an update. `Skips` resets it after each step."""
         self._calls = 0
         self._scale: float | None = None
         self._withheld: dict[nn.Parameter, torch.Tensor] = {}
@@ -79,9 +79,9 @@ class WatchedOptimizer:
         self._unwatch_scalers = watch_scalers(self._scaling)
 
     @property
-    def learning_rate(self) -> float:
+    def learning_rate(self) -> Number:
         rate = self.optimizers[0].param_groups[0].get("lr")
-        return math.nan if rate is None else float(rate)
+        return math.nan if rate is None else number(rate)
 
     def take_step(self) -> bool:
         """Whether the model has been updated since the last call."""
@@ -192,7 +192,7 @@ class WatchedOptimizer:
             yield
             # Opacus also leaves out steps by itself, and must not add noise to an overflow.
             if self._calls == calls and not any(hasattr(each, "noise_multiplier") for each in layers):
-                self.has_overflowed, self._scale = True, math.inf
+                self.overflows, self._scale = 1, math.inf
                 if self.average:
                     optimizer.step()
         finally:
@@ -220,7 +220,7 @@ class WatchedOptimizer:
         if not (is_due and (average := self.average)):
             return None
         scale = getattr(stepping, "grad_scale", None)
-        scale = math.inf if _overflows(stepping) else self._scale if scale is None else float(scale)
+        scale = math.inf if _overflow(stepping) else self._scale if scale is None else float(scale)
         complete = partial(self._complete, average, updated_by(stepping), scale)
         if callable(closure := kwargs.get("closure")):
             return args, {**kwargs, "closure": _followed_by(closure, complete)}
@@ -234,20 +234,22 @@ class WatchedOptimizer:
         self._is_in_zero &= not is_a(stepping, ZERO)
         if self.after_step and not self._is_in_zero and _layers(stepping)[-1] in self.optimizers:
             self.after_step()
-        if self.after_update and stepping in self.optimizers and not _overflows(stepping):
-            self.after_update(stepping)
         if stepping in self.optimizers:
+            overflow = _overflow(stepping)
+            if self.after_update:
+                self.after_update(stepping, overflow)
             self._has_stepped = True
             self._calls += 1
-            self.has_overflowed |= _overflows(stepping)
+            self.overflows = self.overflows + overflow
         while self._withheld and stepping in self.optimizers:
             parameter, gradient = self._withheld.popitem()
             parameter.grad = gradient.zero_()
 
 
-def _overflows(optimizer: Optimizer) -> bool:
+def _overflow(optimizer: Optimizer) -> Number:
     """GradScaler calls a fused optimizer even so, and leaves it to skip the step."""
-    return bool(getattr(optimizer, "found_inf", False))
+    found = getattr(optimizer, "found_inf", None)
+    return 0 if found is None else number(found)
 
 
 def _followed_by(closure: Callable[[], object], then: Callable[[], None]) -> Callable[[], object]:

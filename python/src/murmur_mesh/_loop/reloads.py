@@ -10,6 +10,7 @@ from torch import Tensor, nn
 
 from .._base.hook import Hook
 from .._tensors.sharding import local
+from .._tensors.streams import ReadOrder
 from .._tensors.transfer import strided
 
 T = TypeVar("T")
@@ -20,9 +21,9 @@ VALUES = 64
 class Reloads:
     """Keeps such weights from the peer. For one rank."""
 
-    def __init__(self, model: nn.Module, tensors: Sequence[Tensor]) -> None:
+    def __init__(self, model: nn.Module, tensors: Sequence[Tensor], order: ReadOrder) -> None:
         """A sample of `tensors` tells whether a load has only put the site's own weights back."""
-        self._tensors = tensors
+        self._tensors, self._order = tensors, order
         self.guards_reads = False
         """Whether reads may wait for the next step. Under a synchronous algorithm, that step would wait for them."""
         self.swaps = 0
@@ -90,6 +91,7 @@ class Reloads:
     def _changing(self) -> Iterator[None]:
         with self._changed:
             yield
+            self._order.mark()  # A card may still be putting the site's own weights back.
             self._changed.notify_all()
 
     def _before_load(self) -> None:

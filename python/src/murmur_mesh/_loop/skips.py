@@ -9,6 +9,7 @@ from torch import Tensor
 from .._base.errors import warn
 from .._tensors.ranks import Site
 from .._tensors.sharding import local
+from .._tensors.transfer import Number
 from .optimizer import WatchedOptimizer
 
 # Skipped updates in a row that loss scaling does not explain: it halves a scale of 2^16 with each.
@@ -25,10 +26,10 @@ class Skips:
     def __init__(self, optimizer: WatchedOptimizer, site: Site) -> None:
         self._optimizer, self._site = optimizer, site
         self.in_a_row = 0
-        self._rate = math.nan
+        self._rate: Number = math.nan
         self._has_warned = False
 
-    def is_found(self, *, batches: int, usual: int | None, loss: float) -> bool:
+    def is_found(self, *, batches: int, usual: int | None, loss: Number) -> bool:
         """Whether a loop that has not stepped its optimizer has given up the present update. All ranks call this.
 
         `batches` have been reported since the last step, with the summed `loss`. A step has taken `usual` ones so far.
@@ -37,17 +38,19 @@ class Skips:
         # All-reduce steps the optimizer even after an overflow, and Opacus leaves out steps in order to accumulate.
         if optimizer.average or optimizer.noisy:
             return False
-        if optimizer.has_overflowed:
+        if optimizer.overflows:
             return True
         # A script's own test, as for a finite loss, shows only in what it leaves behind when the step was due.
         if batches < (usual or 1) or (usual is None and optimizer.partitioned):
             return False
-        return self._site.sum(self._has_given_up(loss, is_first=usual is None))[0] > 0
+        return self._site.sum(self._has_given_up(float(loss), is_first=usual is None))[0] > 0
+
+    def end_step(self) -> None:
+        self._optimizer.overflows = 0
+        self._rate = self._optimizer.learning_rate
 
     def count(self, *, is_skipped: bool) -> None:
-        """Called at the end of each step."""
-        self._optimizer.has_overflowed = False
-        self._rate = self._optimizer.learning_rate
+        """Called for each step, once it is known whether it was skipped."""
         self.in_a_row = self.in_a_row + 1 if is_skipped else 0
         if self.in_a_row >= LONG_SERIES and not self._has_warned:
             self._has_warned = True
@@ -60,7 +63,7 @@ class Skips:
         size = _largest(local(value.grad) for value in optimizer.updated if value.grad is not None)
         if size == 0:
             # With a finite loss the batch may have served something else, unless the loop's schedule has counted it.
-            return not math.isfinite(loss) or abs(optimizer.learning_rate - self._rate) > 0
+            return not math.isfinite(loss) or abs(float(optimizer.learning_rate) - float(self._rate)) > 0
         # GradScaler will still decide about gradients that have overflowed.
         return not (is_first or optimizer.has_scaler or math.isfinite(size))
 

@@ -12,10 +12,11 @@ from torch.optim import Optimizer
 from torch.optim.optimizer import register_optimizer_step_post_hook
 
 from .._tensors.entry import Entry
+from .._tensors.transfer import Late
 
 TENSORS = 8
 VALUES = 4096
-# A measured step waits for the device, so few are measured after the first.
+# Measuring takes a pass over some gradients, so few are measured after the first.
 FIRST_STEPS = (1, 2, 3, 4, 8, 16)
 EVERY = 64
 # Below this share of the full rate, rounding may swallow the update.
@@ -49,56 +50,67 @@ class Vitals:
         self._rate = _Rate(optimizers)
         self._step = 1
         self._gradients: list[Tensor] = []
-        self._before: list[Tensor] = []
-        self._foreign: list[Tensor] = []
+        self._samples: list[Late[int]] = []
+        """From the start of a measured step, and then from before and after each of the swarm's changes."""
         self._hook = register_optimizer_step_post_hook(self._on_step)
 
     @contextmanager
     def ignoring(self) -> Iterator[None]:
         """Surrounds whatever lets the swarm change the model. The first one after `take` begins a step."""
-        entered = self._sample() if self._before else []
-        yield
-        if entered:
-            self._foreign = [sum_ + b - a for sum_, a, b in zip(self._foreign, entered, self._sample(), strict=True)]
-        elif self._is_due:
-            self._before = self._sample()
-            self._foreign = [torch.zeros_like(value) for value in self._before]
+        if self._samples:
+            self._samples.append(self._sample())
+        try:
+            yield
+        finally:
+            if self.is_due and (self._weights or self._norms):
+                self._samples.append(self._sample())
 
-    def take(self, run_step: int) -> list[Reading]:
-        """Called after every optimizer step, with its number in the whole run."""
-        readings = self._rate.read(self._step, run_step) if self._is_due else []
-        if self._before:
-            after = [value - foreign for value, foreign in zip(self._sample(), self._foreign, strict=True)]
-            count = len(self._weights)
-            # Before its first step, a script may still load or cast the model.
-            if self._step > 1 and self._rate.share >= WARM:
-                changes = [_size(b - a) for a, b in zip(self._before[:count], after, strict=False)]
-                readings += _reading("update", "", _joint_size(changes) / self._rate.share)
-            readings += _reading("gradient", "", _joint_size(self._gradients))
-            for index, (name, norm) in enumerate(self._norms):
-                span = slice(count + 3 * index, count + 3 * index + 3)
-                readings += _statistics(name, norm, self._before[span], after[span], with_mean=index == 0)
+    def take(self, run_step: int) -> Callable[[], list[Reading]]:
+        """Called after every optimizer step, with its number in the whole run. The result waits for the device."""
+        rate = self._rate.read(self._step, run_step) if self.is_due else []
+        samples = self._samples and [*self._samples, self._sample()]
+        gradients = _late(self._gradients if samples else [])
+        # Before its first step, a script may still load or cast the model.
+        share = self._rate.share if self._step > 1 else 0
         self._step += 1
-        self._before, self._gradients = [], []
+        self.restart()
+        return lambda: rate + (self._readings(samples, gradients, share) if samples else [])
+
+    def restart(self) -> None:
+        """Called instead of `take` after a skipped step, so that the next one is measured in its place."""
+        self._samples, self._gradients = [], []
+
+    def _readings(self, samples: list[Late[int]], gradients: Late[int], share: float) -> list[Reading]:
+        before, *swarms, after = map(_arrived, samples)
+        for entered, left in zip(swarms[::2], swarms[1::2], strict=True):
+            after = [value - (b - a) for value, a, b in zip(after, entered, left, strict=True)]
+        count, readings = len(self._weights), []
+        if share >= WARM:
+            changes = [_size(b - a) for a, b in zip(before[:count], after, strict=False)]
+            readings += _reading("update", "", _joint_size(changes) / share)
+        readings += _reading("gradient", "", _joint_size(_arrived(gradients)))
+        for index, (name, norm) in enumerate(self._norms):
+            span = slice(count + 3 * index, count + 3 * index + 3)
+            readings += _statistics(name, norm, before[span], after[span], with_mean=index == 0)
         return readings
 
     def close(self) -> None:
         self._hook.remove()
 
     @property
-    def _is_due(self) -> bool:
+    def is_due(self) -> bool:
         return self._step in FIRST_STEPS or self._step % EVERY == 0
 
-    def _sample(self) -> list[Tensor]:
+    def _sample(self) -> Late[int]:
         flat = (_local(value).flatten() for value in self._weights)
         parts = [value[:: len(value) // VALUES | 1] for value in flat]  # an even stride would stay in a few columns
         for _, norm in self._norms:
             parts += [norm.get_buffer(key).flatten() for key in ("running_mean", "running_var", "num_batches_tracked")]
-        return list(_gathered(parts).split([len(part) for part in parts])) if parts else []
+        return _late(parts)
 
     @torch.compiler.disable  # type: ignore[untyped-decorator]
     def _on_step(self, stepping: Optimizer, *_: object) -> None:
-        if not self._is_due or stepping not in self._optimizers():
+        if not self.is_due or stepping not in self._optimizers():
             return
         self._rate.note()
         if getattr(stepping, "grad_scale", None) is None:  # else a fused optimizer was given scaled gradients
@@ -176,9 +188,12 @@ def _local(tensor: Tensor) -> Tensor:
     return tensor.to_local() if hasattr(tensor, "to_local") else tensor
 
 
-def _gathered(parts: list[Tensor]) -> Tensor:
-    """With one wait for the device."""
-    return torch.cat([part.to(parts[0].device, torch.float32) for part in parts]).cpu().double()
+def _late(parts: list[Tensor]) -> Late[int]:
+    return Late({at: part.to(torch.float32, copy=True) for at, part in enumerate(parts)})
+
+
+def _arrived(late: Late[int]) -> list[Tensor]:
+    return [each.double() for each in late.get().values()]
 
 
 def _size(values: Tensor) -> Tensor:
@@ -187,4 +202,4 @@ def _size(values: Tensor) -> Tensor:
 
 
 def _joint_size(sizes: list[Tensor]) -> float:
-    return float(_size(_gathered(sizes))) if sizes else 0
+    return float(_size(torch.cat(sizes).double())) if sizes else 0

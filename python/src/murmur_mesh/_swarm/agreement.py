@@ -107,7 +107,7 @@ class Agreement:
     def _sets_rate_by_hand(self) -> bool:
         """A formula for the planned steps may give any rate beyond them, even a negative one."""
         before, optimizer = self._rate, self._training.optimizer
-        self._rate = optimizer.learning_rate if optimizer else math.nan
+        self._rate = float(optimizer.learning_rate) if optimizer else math.nan
         return abs(self._rate - before) > 0 and not self._has_schedule and self._connection.steps <= (self._own or 0)
 
     def _show_classes(self) -> None:

@@ -3,7 +3,7 @@
 import math
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 
@@ -16,9 +16,12 @@ from .._bridge.membership import Session
 from .._loop.optimizer_state import updated_by
 from .._loop.skips import Skips
 from .._loop.termination import update
+from .._loop.vitals import Reading
 from .._tensors.clipping import Clipping, OwnClipping
 from .._tensors.pooling import Pooling
-from .._tensors.transfer import is_capturing
+from .._tensors.streams import is_capturing
+from .._tensors.transfer import Number
+from .measured import Measured
 from .run_connection import Connection
 from .sums import Sums
 from .training import Training
@@ -49,11 +52,13 @@ class Steps:
         self._accumulated = _Accumulated()
         self._clipping, self._own_clipping = Clipping(), OwnClipping(training.site)
         self._pooling = Pooling(training.trained)
-        self._gradient_norm = math.nan
+        self._norms: list[Number] = []
         self._sums = Sums(training, turns, connection, self._clipping)
         self._skips = self._optimizer and Skips(self._optimizer, training.site)
         self._slow_steps = SlowSteps()
-        self._is_skipped = False
+        self._skipped: Number = 0
+        self._unjudged: Measured | None = None
+        """The previous step, if a card was still computing it when it was reported."""
         self._was_finite = True
         self._reported_at = self._returned_at = time.perf_counter()
         if watched := self._optimizer:
@@ -63,9 +68,9 @@ class Steps:
             if turns.known["ready"].get("gradients"):
                 watched.average = self._average
 
-    def add_batch(self, loss: float, tokens: int) -> None:
+    def add_batch(self, loss: Number, tokens: int) -> None:
         self._accumulated.add(loss, tokens)
-        self._gradient_norm = self._clipping.take_norm()
+        self._norms = self._clipping.take_norms()
         self.calls += 1
 
     def clip(self, parameters: list[Tensor], max_norm: float, norm_type: float) -> Tensor:
@@ -80,12 +85,12 @@ class Steps:
         if not (self._optimizer and self._skips):
             return True
         if self._optimizer.take_step():
-            self._is_skipped = self._optimizer.has_overflowed and not self._optimizer.average
+            self._skipped = 0 if self._optimizer.average else self._optimizer.overflows
             return True
         usual = next((batches for batches, _ in self._steps_by_batches.most_common(1)), None)
         own = self._accumulated
-        self._is_skipped = self._skips.is_found(batches=own.count, usual=usual, loss=own.losses)
-        return self._is_skipped
+        self._skipped = is_skipped = self._skips.is_found(batches=own.count, usual=usual, loss=own.losses)
+        return is_skipped
 
     def start_timing(self) -> None:
         """The loop has control again, so what follows counts as its next step."""
@@ -124,10 +129,10 @@ class Steps:
         if self._site.size == 1:
             update.begin()
 
-    def _after_update(self, optimizer: Optimizer) -> None:
+    def _after_update(self, optimizer: Optimizer, overflow: Number) -> None:
         if scaling := self._turns.known.get("scaling"):
             step = self._connection.steps + 1
-            self._pooling.after_update(optimizer, step, scaling["pooledSites"], scaling["firstPooledStep"])
+            self._pooling.after_update(optimizer, step, scaling["pooledSites"], scaling["firstPooledStep"], overflow)
         if self._optimizer and not self._optimizer.average:
             self._watch_clipping(updated_by(optimizer))
 
@@ -145,10 +150,20 @@ class Steps:
         return is_taken
 
     def count_step(self) -> None:
-        training, step_seconds = self._training, self._slow_steps.stretch(time.perf_counter() - self._returned_at)
-        own, self._accumulated = self._accumulated, _Accumulated()
+        training, own, self._accumulated = self._training, self._accumulated, _Accumulated()
         self._steps_by_batches[own.count] += 1
-        is_skipped, self._is_skipped = self._is_skipped, False
+        skipped, self._skipped = self._skipped, 0
+        if training.vitals.is_due:  # A skipped step must not use up one of the few that are measured.
+            skipped = float(skipped)
+        rate = self._optimizer.learning_rate if self._optimizer else math.nan
+        devices = training.parameters.order.devices
+        measured = Measured(devices, losses=own.losses, rate=rate, skipped=skipped, norms=self._norms)
+        # This wait keeps the loop within a step of its device, so that the time is the device's.
+        has_turned_nan = self._unjudged is not None and self._judge(self._unjudged, self._unjudged.losses())
+        is_late = measured.is_late and not has_turned_nan and self._may_judge_late(own.losses)
+        self._unjudged = measured if is_late else None
+        own_losses = math.nan if is_late else measured.losses()
+        step_seconds = self._slow_steps.stretch(time.perf_counter() - self._returned_at)
         training.declared.count_step()
         if training.batches:
             training.batches.mark(self._connection.steps + 1)
@@ -159,20 +174,28 @@ class Steps:
             self._connection.has_trained = True
             self._reported_at = time.perf_counter() - step_seconds
         own_tokens = training.privacy.tokens(own.tokens)
-        losses, batches, tokens, reloads = self._site.sum(own.losses, own.count, own_tokens, has_reloaded)
-        # A loop that does not know its loss passes NaN at every step.
-        was_finite, self._was_finite = self._was_finite, math.isfinite(losses)
-        if reloads or (was_finite and not self._was_finite):
-            self._vet(has_reloaded=has_reloaded, may_be_nan=not self._was_finite, is_mid_run=is_mid_run)
+        losses, batches, tokens, reloads = self._site.sum(own_losses, own.count, own_tokens, has_reloaded)
+        has_turned_nan |= not is_late and self._judge(measured, losses)
+        if reloads or has_turned_nan:
+            self._vet(
+                has_reloaded=has_reloaded, may_be_nan=has_turned_nan or not self._was_finite, is_mid_run=is_mid_run
+            )
         self._has_partners |= self._turns.known.get("status", {}).get("peers", 1) > 1
         training.reloads.guards_reads = any(each in self._turns.known["ready"] for each in ("sparse", "pairwise"))
         now = time.perf_counter()
+        readings: Callable[[], list[Reading]] = list
+        if not isinstance(skipped, Tensor) and skipped:
+            training.vitals.restart()
+        else:
+            readings = training.vitals.take(self._connection.steps + 1)
+        counted = batches if training.privacy.records_loss and batches else math.nan
+        # The peer's thread calls these functions, so the peer hears of a step when the device has ended it.
         measurements = {
-            "loss": losses / batches if training.privacy.records_loss and batches else math.nan,
-            "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
-            "gradientNorm": self._gradient_norm,
-            "readings": [] if is_skipped else training.vitals.take(self._connection.steps + 1),
-            "skipped": is_skipped,
+            "loss": lambda: (measured.losses() if is_late else losses) / counted,
+            "learningRate": measured.rate,
+            "gradientNorm": measured.norm,
+            "readings": readings,
+            "skipped": measured.is_skipped,
             "stepMs": 1000 * step_seconds,
             "wallMs": 1000 * (now - self._reported_at),
         }
@@ -183,7 +206,23 @@ class Steps:
         self._connection.wait(Session.may_continue)
         training.declared.move_to(self._connection.steps)
         if self._skips:
-            self._skips.count(is_skipped=is_skipped)
+            self._skips.end_step()
+
+    def _may_judge_late(self, losses: Number) -> bool:
+        """Not where the loop waits in any case: for other ranks, for its first partner, or for its peer."""
+        session = self._connection.session
+        if self._site.size > 1 or not (session and self._connection.has_trained):
+            return False
+        until = (session.peer and session.peer.until) or math.inf
+        turns_nan = self._was_finite and not isinstance(losses, Tensor) and not math.isfinite(losses)
+        return session.step + 1 < until and not turns_nan
+
+    def _judge(self, measured: Measured, losses: float) -> bool:
+        """Returns whether the loss has stopped being finite. A loop that does not know its loss always passes NaN."""
+        if self._skips:
+            self._skips.count(is_skipped=measured.is_skipped())
+        was_finite, self._was_finite = self._was_finite, math.isfinite(losses)
+        return was_finite and not self._was_finite
 
     def _take_reload(self) -> bool:
         """Without partners, whatever the loop loads is the run's model."""
@@ -204,16 +243,16 @@ class Steps:
             self._connection.session.discard(cause)
         if self._site.share(cause):
             self._connection.wait(Session.may_continue)
-            self._was_finite = True
+            self._was_finite, self._unjudged = True, None
 
 
 @dataclass
 class _Accumulated:
-    losses: float = 0.0
+    losses: Number = 0.0
     tokens: int = 0
     count: int = 0
 
-    def add(self, loss: float, tokens: int) -> None:
+    def add(self, loss: Number, tokens: int) -> None:
         if tokens < 0:
             raise ValueError(f"Expected at least 0 tokens, got {tokens}")
         self.losses, self.tokens, self.count = self.losses + loss, self.tokens + tokens, self.count + 1

@@ -24,6 +24,7 @@ from .._loop.options import take_plan
 from .._loop.termination import Preemption
 from .._model.frozen import keep_all_ranks
 from .._storage.script_runs import ScriptRun
+from .._tensors.transfer import number
 from .agreement import Agreement
 from .run_connection import Connection
 from .steps import Steps
@@ -178,6 +179,7 @@ class Swarm:
     def step(self, loss: SupportsFloat, tokens: SupportsInt = 0) -> None:
         """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
 
+        Pass the loss as a tensor: `loss.item()` would make the loop wait for its GPU.
         A call without an optimizer step since the last one is gradient accumulation, and is only counted.
         An update that was due and skipped, as after an overflow, counts as a step.
         A loop that goes on after the run is over gets `RunEnded`.
@@ -187,7 +189,7 @@ class Swarm:
         self._require_own_weights()
         if self._optimizer and self._optimizer.problem and not self._optimizer.average:
             raise self._optimizer.problem
-        self._steps.add_batch(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
+        self._steps.add_batch(number(loss), int(tokens))
         self._training.frozen.notice_masks()
         if self._steps.calls <= FIRST_CHECKS or self._steps.calls % CHECK_EVERY == 0:
             self._training.reshard()

@@ -73,7 +73,8 @@ class Training:
             self.moments.ranks = watched.owners([piece.entry.get() for piece in self.parameters.pieces])
         self.gradients = Gradients(self.parameters, site)
         self.trained = {entry.get() for entry in entries if entry.role == "trained"}
-        self.reloads = Reloads(self.model, [each for each in watched.probed if each in self.trained] if watched else [])
+        probed = [each for each in watched.probed if each in self.trained] if watched else []
+        self.reloads = Reloads(self.model, probed, self.parameters.order)
         self.requests = Requests(self.parameters, self.moments, self.gradients, self.reloads)
         self.privacy = Privacy(watched, entries, roles, options)
         self._evaluate: Callable[[], Evaluation] | None = options.pop("evaluate", None)

@@ -12,6 +12,7 @@ from torch.nn.utils import clip_grad_norm_
 from .._base.errors import warn
 from .ranks import Site
 from .sharding import is_sharded, local
+from .transfer import Late, Number, number
 
 # A loop's own clipping is judged by so many steps: its first ones beside other sites, and then one in so many.
 WATCHED_STEPS = 16
@@ -28,7 +29,7 @@ class Clipping:
 
     def __init__(self) -> None:
         self.is_used = False
-        self._norms: list[Tensor] = []
+        self._norms: list[Number] = []
         self._deferred: list[_Limit] = []
 
     def clip(self, parameters: list[Tensor], max_norm: float, norm_type: float, norms: Mapping[str, float]) -> Tensor:
@@ -61,19 +62,16 @@ class Clipping:
         self._deferred = []
 
     def has_overflowed(self) -> bool:
-        return not math.isfinite(self._joint_norm())
+        return not all(map(math.isfinite, self._norms))
 
-    def take_norm(self) -> float:
-        """Of all that was clipped for the latest batch; NaN if nothing was."""
-        norm, self._norms = self._joint_norm() if self._norms else math.nan, []
-        return norm
-
-    def _joint_norm(self) -> float:
-        return math.hypot(*(float(getattr(each, "full_tensor", each.detach)()) for each in self._norms))
+    def take_norms(self) -> list[Number]:
+        """Of all that was clipped for the latest batch."""
+        norms, self._norms = self._norms, []
+        return norms
 
     def _note(self, norm: Tensor) -> Tensor:
         self.is_used = True
-        self._norms.append(norm)
+        self._norms.append(number(getattr(norm, "full_tensor", norm.detach)()))
         return norm
 
 
@@ -83,12 +81,16 @@ class OwnClipping:
     def __init__(self, site: Site) -> None:
         self._site = site
         self._seen: dict[int, deque[tuple[float, float]]] = {}
+        self._measured: dict[int, tuple[Late[str], float]] = {}  # with the precision of the gradients
         self._has_warned = False
 
     def watch(self, parameters: Iterable[Tensor], step: int) -> None:
         """All ranks call this together, with the parameters of one optimizer, before any sum of their gradients."""
         parameters = list(parameters)
-        seen = self._seen.setdefault(min(map(id, parameters), default=0), deque(maxlen=WATCHED_STEPS))
+        key = min(map(id, parameters), default=0)
+        seen = self._seen.setdefault(key, deque(maxlen=WATCHED_STEPS))
+        if key in self._measured:  # a step ago, so that the device has something to do meanwhile
+            self._judge(seen, *self._measured.pop(key))
         if self._has_warned or (len(seen) == WATCHED_STEPS and step % WATCHED_STEPS):
             return
         own = _gradients(each for each in parameters if is_sharded(each) or self._site.is_leader)
@@ -96,10 +98,14 @@ class OwnClipping:
         rounding = max((torch.finfo(each.dtype).eps for each in own), default=0)
         # On a CPU, the infinity norm of a long tensor takes several times as long as its extremes.
         extremes = [torch.stack(torch.aminmax(each.abs() if each.is_complex() else each)) for each in own]
-        squares, peak = self._site.sum(_norm(own, 2) ** 2, _norm(extremes, math.inf))
+        self._measured[key] = Late({"norm": _norm(own, 2), "peak": _norm(extremes, math.inf)}), rounding
+
+    def _judge(self, seen: deque[tuple[float, float]], late: Late[str], rounding: float) -> None:
+        own = late.get()
+        squares, peak = self._site.sum(float(own["norm"]) ** 2, float(own["peak"]))
         if 0 < squares < math.inf:
             seen.append((math.sqrt(squares), peak))
-        if len(seen) < WATCHED_STEPS:
+        if len(seen) < WATCHED_STEPS or self._has_warned:
             return
         limit, tolerance = float(f"{max(seen)[0]:.2g}"), self._site.share(max(1e-4, rounding))
         peaks = [peak for norm, peak in seen if abs(norm / limit - 1) < tolerance]
@@ -115,6 +121,6 @@ def _gradients(parameters: Iterable[Tensor]) -> list[Tensor]:
     return [local(each.grad) for each in parameters if each.grad is not None]
 
 
-def _norm(tensors: list[Tensor], order: float) -> float:
+def _norm(tensors: list[Tensor], order: float) -> Tensor:
     norms = [torch.linalg.vector_norm(each, order).to(tensors[0].device, torch.float32) for each in tensors]
-    return float(torch.linalg.vector_norm(torch.stack(norms), order)) if norms else 0
+    return torch.linalg.vector_norm(torch.stack(norms), order) if norms else torch.zeros((), device="cpu")

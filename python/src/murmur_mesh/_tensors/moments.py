@@ -14,7 +14,7 @@ from torch.optim import Optimizer
 from .parameters import THREAD_SAFE_DEVICES, Parameters
 from .sharding import is_sharded, local, own_rank
 from .stash import Stash
-from .transfer import Floats, batches, download, move
+from .transfer import Floats, Number, batches, download, move, number
 
 Key = tuple[int, str]
 """The index of a piece, and "first" or "second"."""
@@ -42,7 +42,7 @@ class _Place(NamedTuple):
 class _Found(NamedTuple):
     tensor: Tensor
     step: Tensor | float
-    bias: Callable[[float], float]
+    bias: Callable[[Any], Number]
     """The tensor's ratio to the bias-corrected moment, at a step."""
 
 
@@ -71,6 +71,7 @@ class Moments:
     def read(self, moment: str, offset: int, length: int, into: Floats | None = None) -> Floats:
         values = np.empty(length, np.float32) if into is None else into
         parts = self._own_parts(moment, offset, values)
+        self._parameters.order.wait(each.tensor for place in parts if (each := self._find(place.key)))
         with self._lock:
             direct = []
             for place, part in parts.items():
@@ -132,6 +133,7 @@ class Moments:
                 for place, values in move(arrived, lambda place: found[place.key][0].device).items():
                     _change(place, values, shares[place], found, self._floor)
             self._stash.clear()
+            self._parameters.order.mark()
             wanted |= found.keys() & self._copies.keys()
             for batch in batches((_Place(key, 0, self._parameters.pieces[key[0]].length) for key in wanted), _length):
                 # Moments travel in a byte each, so 16 bits lose nothing.
@@ -156,22 +158,28 @@ class Moments:
 
     def _downloaded(self, places: list[_Place]) -> dict[_Place, tuple[Tensor, float]]:
         """Moments on the host, with their biases."""
-        found = self._with_biases(place.key for place in places)
-        found |= self._with_biases((place.key[0], "first") for place in places if place.key not in found)
-        tensors, biases = {}, {}
-        for place in places:
-            if own := found.get(place.key):
-                tensors[place], biases[place] = own[0].flatten()[place.start : place.stop], own[1]
-            elif first := found.get((place.key[0], "first")):  # momentum alone travels as a multiple of its own size
-                tensors[place], biases[place] = first[0].float().square().mean(), first[1] ** 2
-        return {at: (value.float().expand(_length(at)), biases[at]) for at, value in download(tensors).items()}
-
-    def _with_biases(self, keys: Iterable[Key]) -> dict[Key, tuple[Tensor, float]]:
-        found = {key: each for key in keys if (each := self._find(key))}
+        found = self._found(place.key for place in places)
+        found |= self._found((place.key[0], "first") for place in places if place.key not in found)
         # Fused and capturable optimizers count steps on the device.
-        steps = download({key: local(each.step) for key, each in found.items() if isinstance(each.step, Tensor)})
-        biases = {key: each.bias(float(steps.get(key, each.step))) for key, each in found.items()}
-        return {key: (found[key].tensor, bias) for key, bias in biases.items() if bias > 0}
+        counters = {key: each.step for key, each in found.items() if isinstance(each.step, Tensor)}
+        with self._parameters.order.reading([*(each.tensor for each in found.values()), *counters.values()]):
+            steps = download(counters)
+            own = {key: float(each.bias(float(steps.get(key, each.step)))) for key, each in found.items()}
+            tensors, biases = {}, {}
+            for place in places:
+                if own.get(key := place.key, 0) > 0:
+                    tensors[place], biases[place] = found[key].tensor.flatten()[place.start : place.stop], own[key]
+                elif own.get(key := (key[0], "first"), 0) > 0:  # momentum alone travels as a multiple of its own size
+                    tensors[place], biases[place] = found[key].tensor.float().square().mean(), own[key] ** 2
+            return {at: (value.float().expand(_length(at)), biases[at]) for at, value in download(tensors).items()}
+
+    def _with_biases(self, keys: Iterable[Key]) -> dict[Key, tuple[Tensor, Number]]:
+        """Where steps are counted on a device, the bias is computed there, so that the loop does not wait."""
+        biased = {key: (each.tensor, each.bias(number(each.step))) for key, each in self._found(keys).items()}
+        return {key: each for key, each in biased.items() if isinstance(each[1], Tensor) or each[1] > 0}
+
+    def _found(self, keys: Iterable[Key]) -> dict[Key, _Found]:
+        return {key: each for key in keys if (each := self._find(key))}
 
     def _find(self, key: Key) -> _Found | None:
         piece = self._parameters.pieces[key[0]]
@@ -187,7 +195,8 @@ class Moments:
         # 8-bit optimizers keep integers, or subclasses of Tensor. The momentum of a sparse gradient is sparse.
         if tensor.layout != torch.strided or type(local(tensor)) is not Tensor or not tensor.is_floating_point():
             return None
-        return _Found(piece.rows_of(tensor), state.get("step", 0), bias)
+        step = state.get("step", 0)
+        return _Found(piece.rows_of(tensor), local(step) if isinstance(step, Tensor) else step, bias)
 
     def _group(self, optimizer: Optimizer, parameter: Tensor) -> int:
         key = id(optimizer), id(parameter)
@@ -198,16 +207,16 @@ class Moments:
 
 
 def _change(
-    place: _Place, values: Tensor, share: float, found: Mapping[Key, tuple[Tensor, float]], floor: Floor
+    place: _Place, values: Tensor, share: float, found: Mapping[Key, tuple[Tensor, Number]], floor: Floor
 ) -> None:
     (tensor, bias), (index, moment) = found[place.key], place.key
     with _editing(tensor, place) as own:
         if share == 1:
             own.copy_(values).mul_(bias)
         elif share or moment == "first":
-            own.mul_(1 - share).add_(values, alpha=bias)
+            own.mul_(1 - share).add_(values * bias)
         else:
-            torch.maximum(own.add(values, alpha=bias), own * floor.kept, out=own)
+            torch.maximum((values * bias).add_(own), own * floor.kept, out=own)
     if not share and moment == "first" and (second := found.get((index, "second"))):
         with _editing(second[0], place) as own:
             own.clamp_(min=values.square().mul_(floor.cover * second[1]))
@@ -225,7 +234,7 @@ def _editing(tensor: Tensor, place: _Place) -> Iterator[Tensor]:
 
 def _recognize(
     state: Mapping[str, Any], group: Mapping[str, Any], *, is_first: bool
-) -> tuple[str | None, Callable[[float], float]]:
+) -> tuple[str | None, Callable[[Any], Number]]:
     """A moment's name in an optimizer's state, and its bias."""
     if "betas" in group and (names := next((pair for pair in ADAM_NAMES if pair[1] in state), None)):
         return names[not is_first], lambda step: 1 - float(group["betas"][not is_first]) ** step

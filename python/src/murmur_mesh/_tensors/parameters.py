@@ -15,7 +15,8 @@ from .entry import Entry, is_finite
 from .rounding import DROPPED_BITS, Rounding
 from .sharding import is_sharded, local, own_rank, rows_by_rank
 from .stash import Stash
-from .transfer import Floats, batches, download, move, writing
+from .streams import ReadOrder
+from .transfer import Floats, Late, batches, download, move, writing
 
 PIECE_VALUES = 2**20
 # Other devices, such as mps, must be used by one thread. The peer then reads a host copy, which the loop renews.
@@ -86,6 +87,8 @@ class Parameters:
         """Counts the pieces that `commit` has replaced, as opposed to added to."""
         self._rank = own_rank()
         self._own = [piece for piece in self.pieces if piece.rank == self._rank]
+        self.order = ReadOrder(piece.tensor().device for piece in self._own)
+        self._residuals: list[Late[Piece]] = []  # on their way from a card
         self._pending: dict[int, bool] = {}  # whether the stash has a piece's whole value, or a delta
         self._stash = Stash[int](min(self.length, PENDING_VALUES), folder)
         self._rounding = Rounding()
@@ -108,8 +111,10 @@ class Parameters:
         return {entry.name: str(entry.get().dtype).removeprefix("torch.") for entry in entries}
 
     def read(self, offset: int, length: int, into: Floats | None = None) -> Floats:
+        values = np.empty(length, np.float32) if into is None else into
+        self.order.wait(self.pieces[index].tensor() for index, _, _ in self._own_parts(offset, values))
         with self._lock:
-            return self._read(offset, length, into)
+            return self._read(offset, values)
 
     def add(self, offset: int, delta: Floats) -> None:
         with self._lock:
@@ -128,7 +133,7 @@ class Parameters:
             for index, span, part in self._own_parts(offset, values):
                 whole, piece = part, self.pieces[index]
                 if len(part) < piece.length:
-                    whole = self._read(piece.offset, piece.length)
+                    whole = self._read(piece.offset, np.empty(piece.length, np.float32))
                     whole[span] = part
                 if piece.is_rounded:  # to the nearest, and now: all sites then hold and read back the same values
                     whole = torch.from_numpy(whole).to(piece.entry.get().dtype).float().numpy()
@@ -140,11 +145,13 @@ class Parameters:
         if not self._pending:
             return []
         with self._lock:
+            self._take_residuals()
             changed = sorted(self._pending)
             self.replacements += sum(self._pending.values())
             for batch in batches(changed, lambda index: self.pieces[index].length):
                 self._commit(batch)
             self._stash.clear()
+            self.order.mark()
         return [index for index in changed if not self.pieces[index].is_shard]
 
     @contextmanager
@@ -156,6 +163,11 @@ class Parameters:
             rows.add_(piece.tensor().to(rows) - before.to(rows))
 
     def renew_copies(self, *, everything: bool) -> None:
+        """Shows the peer's thread the loop's latest values: all of them, or those that are cheap to show."""
+        if everything:
+            self.order.mark()
+        else:
+            self.order.follow()
         pieces, values = [], 0
         for piece in islice(self._oldest, len(self._copied)):
             pieces.append(piece)
@@ -171,7 +183,7 @@ class Parameters:
 
     def close(self) -> None:
         with self._lock:
-            self._pending = {}
+            self._pending, self._residuals = {}, []
             self._stash.close()
 
     def split(self, offset: int, values: Floats) -> Iterator[tuple[int, slice, Floats]]:
@@ -185,14 +197,16 @@ class Parameters:
     def _own_parts(self, offset: int, values: Floats) -> list[tuple[int, slice, Floats]]:
         return [part for part in self.split(offset, values) if self.ranks[part[0]] == self._rank]
 
-    def _read(self, offset: int, length: int, into: Floats | None = None) -> Floats:
-        values = np.empty(length, np.float32) if into is None else into
+    def _read(self, offset: int, values: Floats) -> Floats:
+        self._take_residuals()
         for parts in batches(self._own_parts(offset, values), lambda each: len(each[2])):
             self._fill(parts)
         return values
 
     def _fill(self, parts: list[tuple[int, slice, Floats]]) -> None:
-        held = download({i: _readable(self.pieces[i])[span] for i, span, _ in parts if not self._pending.get(i)})
+        tensors = {i: _readable(self.pieces[i]) for i, _, _ in parts if not self._pending.get(i)}
+        with self.order.reading(tensors.values()):
+            held = download({i: tensors[i].flatten()[span] for i, span, _ in parts if i in tensors})
         for index, span, part in parts:
             if index not in held:
                 part[:] = self._stash.get(index)[span]
@@ -214,9 +228,16 @@ class Parameters:
                 left = piece.commit(value, self._rounding, replaces=self._pending.pop(index))
             if left is not None:
                 residuals[piece] = left
-        for piece, left in download(residuals).items():
-            torch.from_numpy(piece.residual).copy_(left)
+        if residuals:
+            self._residuals.append(Late(residuals))
+        if not self.order.devices:
+            self._take_residuals()
         _renew(self.pieces[index] for index in batch)
+
+    def _take_residuals(self) -> None:
+        while self._residuals:
+            for piece, left in self._residuals.pop().get().items():
+                torch.from_numpy(piece.residual).copy_(left)
 
 
 def _cut(entries: list[Entry]) -> Iterator[Piece]:
@@ -230,7 +251,7 @@ def _cut(entries: list[Entry]) -> Iterator[Piece]:
 
 
 def _readable(piece: Piece) -> Tensor:
-    return piece.tensor().flatten() if piece.host_copy is None else piece.host_copy
+    return piece.tensor() if piece.host_copy is None else piece.host_copy
 
 
 def _renew(pieces: Iterable[Piece]) -> None:

@@ -7,7 +7,8 @@ from torch import Tensor
 from torch.optim import Adam, AdamW, Optimizer
 
 from .sharding import local
-from .transfer import batches, download, is_capturing
+from .streams import is_capturing
+from .transfer import Number, batches
 
 
 class Pooling:
@@ -18,25 +19,36 @@ class Pooling:
         self._converted: set[Optimizer] = set()  # an optimizer may update several times in a step
 
     @torch.no_grad()
-    def after_update(self, optimizer: Optimizer, step: int, sites: float, first_step: int) -> None:
-        """Replaces the g^2 that the second moment took by g^2 / sites + (1 - 1 / sites) m^2. Steps count from 1."""
+    def after_update(
+        self, optimizer: Optimizer, step: int, sites: float, first_step: int, overflow: Number = 0
+    ) -> None:
+        """Replaces the g^2 that the second moment took by g^2 / sites + (1 - 1 / sites) m^2. Steps count from 1.
+
+        With an `overflow` above 0, the optimizer has left out its update.
+        """
+        if not isinstance(overflow, Tensor) and overflow:
+            return
         if step < first_step or sites <= 1 or not isinstance(optimizer, Adam | AdamW) or is_capturing():
             return
         begins = step == first_step and optimizer not in self._converted
         self._converted = self._converted | {optimizer} if step == first_step else set()
         for group in optimizer.param_groups:
             stepped = [each for each in group["params"] if each in self._averaged and each.grad is not None]
-            for batch in batches((each for each in stepped if "exp_avg_sq" in optimizer.state[each]), Tensor.numel):
-                _pool(batch, optimizer, group, sites, begins=begins)
+            stepped = [each for each in stepped if "exp_avg_sq" in optimizer.state[each]]
+            for device in {each.device for each in stepped}:
+                for batch in batches((each for each in stepped if each.device == device), Tensor.numel):
+                    _pool(batch, optimizer, group, sites, overflow, begins=begins)
 
 
-def _pool(weights: list[Any], optimizer: Optimizer, group: dict[str, Any], sites: float, *, begins: bool) -> None:
-    """The first step also converts what the second moment already holds."""
+def _pool(
+    weights: list[Any], optimizer: Optimizer, group: dict[str, Any], sites: float, overflow: Number, *, begins: bool
+) -> None:
+    """The first step also converts what the second moment already holds. Nothing here waits for a device."""
     beta1, beta2 = map(float, group["betas"])
     states = [optimizer.state[each] for each in weights]
-    first, second = ([local(state[name]) for state in states] for name in ("exp_avg", "exp_avg_sq"))
-    steps = download({index: local(torch.as_tensor(state["step"])) for index, state in enumerate(states)})
-    ages, others = [float(each) for each in steps.values()], 1 - 1 / sites
+    first, own = ([local(state[name]) for state in states] for name in ("exp_avg", "exp_avg_sq"))
+    second = [each.clone() for each in own] if isinstance(overflow, Tensor) else own
+    others = 1 - 1 / sites
     if begins:
         torch._foreach_div_(second, sites)
     else:
@@ -46,5 +58,15 @@ def _pool(weights: list[Any], optimizer: Optimizer, group: dict[str, Any], sites
         least = torch._foreach_div(second, sites)  # exact arithmetic never goes below this, but 16 bits may
         torch._foreach_addcmul_(second, gradients, gradients, -(1 - beta2) * others)
         torch._foreach_maximum_(second, least)
-    gains = [others * (1 - beta2 ** (age if begins else 1)) / (1 - beta1**age) ** 2 for age in ages]
-    torch._foreach_addcmul_(second, first, first, gains)
+    # Fused and capturable optimizers count steps on the device, so their gains are computed there.
+    ages = torch.stack([local(torch.as_tensor(state["step"])).reshape(()) for state in states])
+    ages = ages.double() if ages.is_cpu else ages
+    gains = others * (1 - beta2 ** (ages if begins else 1)) / (1 - beta1**ages) ** 2
+    if gains.is_cpu:
+        torch._foreach_addcmul_(second, first, first, gains.tolist())
+    else:
+        torch._foreach_addcmul_(second, first, torch._foreach_mul(first, gains.unbind()))
+    if isinstance(overflow, Tensor):
+        is_skipped = overflow.to(own[0].device) > 0
+        for kept, pooled in zip(own, second, strict=True):
+            torch.where(is_skipped, kept, pooled, out=kept)
