@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import time
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -150,3 +151,32 @@ def test_a_rollback_saves_both_models_of_one_step():
     (abandoned,) = Path("run").glob("own-model/*.safetensors")
     assert_of_one_step(abandoned)
     assert_of_one_step(first)
+
+
+def test_the_peer_reads_a_large_model_while_the_loop_saves_but_completes_its_checkpoint_afterwards(monkeypatch):
+    model = torch.nn.Linear(2**11, 2**11)  # too large for the peer to copy at once
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    with murmur_mesh.start(model, optimizer, settings={"checkpoint.every": 2}, **LOCAL) as swarm:
+        training, ends, early = swarm._training, [], []
+        read, save = training.parameters.read, training.save_for_checkpoint
+
+        def spied_read(offset, length, into):
+            ends.append(offset + length)
+            return read(offset, length, into)
+
+        def slow_save(directory, step):
+            until(lambda: training.parameters.length in ends)
+            time.sleep(1)  # A peer that does not wait has its chance.
+            early.extend(each["step"] for each in events(directory, "checkpoint") if each["step"] == step)
+            save(directory, step)
+
+        optimizer.step()
+        swarm.step(1.0)
+        until(lambda: events(swarm.directory, "checkpoint"))
+        with monkeypatch.context() as patch:
+            patch.setattr(training.parameters, "read", spied_read)
+            patch.setattr(training, "save_for_checkpoint", slow_save)
+            optimizer.step()
+            swarm.step(1.0)
+        assert (bool(ends), early) == (True, [])
+    assert torch.serialization.get_crc32_options(), "The script's own files keep their checksums"

@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises'
 import * as z from 'zod'
 import type { StateVector } from '../../compute/replica/replica.ts'
+import { copyBytes } from '../../core/bytes/copy-bytes.ts'
 import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { failedTo, storageError } from '../../core/files/storage.ts'
@@ -140,17 +141,22 @@ export async function writeCheckpointFile(
   for (const { sha256 } of pieces ?? []) hash.endPiece(sha256)
   let position = header.length
   const staging = new Uint8Array(CHUNK)
-  const append = async (vector: Float32Array, isKnown = false): Promise<void> => {
+  const append = async (vector: Float32Array, { isKnown = false, isPage = false } = {}): Promise<void> => {
     const bytes = rawBytes(vector)
     for (let start = 0; start < bytes.length; start += CHUNK) {
-      const chunk = staging.subarray(0, Math.min(CHUNK, bytes.length - start))
-      chunk.set(bytes.subarray(start, start + chunk.length))
+      const part = bytes.subarray(start, start + CHUNK)
+      const chunk = isPage ? part : staging.subarray(0, part.length)
+      if (!isPage) copyBytes(chunk, 0, part)
+      // Another thread writes the chunk while this one hashes it.
+      const writing = writeAll(file, chunk, position)
       if (!isKnown) hash.update(chunk)
-      await writeAll(file, chunk, position)
+      await writing
       position += chunk.length
     }
   }
-  for await (const values of storedValues(state.tensors, state.parameters)) await append(values, pieces !== undefined)
+  // A page is a copy already.
+  const source = { isKnown: pieces !== undefined, isPage: !(state.parameters instanceof Float32Array) }
+  for await (const values of storedValues(state.tensors, state.parameters)) await append(values, source)
   for (const { values } of Object.values(state.optimizer)) await append(values)
   const sha256 = hash.hex()
   await writeAll(file, encode(sha256), 0)

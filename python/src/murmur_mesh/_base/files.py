@@ -1,6 +1,8 @@
 import os
+import threading
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import torch
@@ -9,6 +11,8 @@ from .errors import warn
 
 # Windows cannot replace a file while a tensor is mapped from it.
 MAY_MAP = os.name != "nt"
+
+_saving = threading.RLock()
 
 
 def save_file(content: object, path: Path, what: str) -> bool:
@@ -19,7 +23,8 @@ def save_file(content: object, path: Path, what: str) -> bool:
         if isinstance(content, bytes):
             temporary.write_bytes(content)
         else:
-            torch.save(content, temporary)
+            with _without_checksums():
+                torch.save(content, temporary)
         rename(temporary, path)
     except (OSError, RuntimeError) as error:
         with suppress(OSError):
@@ -27,6 +32,21 @@ def save_file(content: object, path: Path, what: str) -> bool:
         warn(f"{what} could not be saved: {error}")
         return False
     return True
+
+
+@contextmanager
+def _without_checksums() -> Iterator[None]:
+    """The CRC of each tensor takes half of `torch.save`'s time, and `torch.load` never checks it."""
+    if not hasattr(torch.serialization, "set_crc32_options"):  # before torch 2.6
+        yield
+        return
+    with _saving:  # The option may be the whole process's.
+        before = torch.serialization.get_crc32_options()
+        torch.serialization.set_crc32_options(False)
+        try:
+            yield
+        finally:
+            torch.serialization.set_crc32_options(before)
 
 
 def rename(temporary: Path, path: Path) -> None:

@@ -123,14 +123,19 @@ export class CheckpointWriter {
     const { parameters } = state
     await this.#c.restoring()
     await this.#c.checkpoints.kept?.siteState?.saveFor?.(step)
-    await loop.saveOwnState()
+    const saving = loop.saveOwnState()
     if (parameters instanceof Float32Array || !parameters.isLive) {
+      await saving
       loop.release()
       return { ...state, step }
     }
+    // The loop waits for both, so they overlap. The last page reports a failure of the loop's part.
+    saving.catch(() => {})
     const read = async (offset: number, into: Float32Array): Promise<void> => {
       await parameters.read(offset, into)
-      if (offset + into.length === parameters.length) loop.release()
+      if (offset + into.length < parameters.length) return
+      await saving
+      loop.release()
     }
     return { ...state, step, parameters: { ...parameters, read } }
   }
