@@ -60,7 +60,7 @@ def main() -> None:
             loss.backward()
             optimizer.step()
             optimizer.zero_grad()
-            swarm.step(loss=loss.item(), tokens=len(batch))
+            swarm.step(loss=loss, tokens=len(batch))
 
     images, labels = load(args.data, "t10k")
     model.eval()
