@@ -81,6 +81,26 @@ def test_a_script_of_22090865_finds_its_unfinished_run_and_goes_on_as_it_did():
     assert numbers(printed) == pytest.approx(numbers(Path("torch.expected.txt").read_text()), abs=2e-3)
 
 
+def test_two_scripts_of_17cda4d4_find_their_runs_and_end_with_one_model():
+    shutil.copytree(STORED.with_name("17cda4d4"), ".", dirs_exist_ok=True)
+    for site, public in {
+        "runs/pytorch-a": "b8d152aa0ccaeb26ed71795c81dff8ba9a87e28c288316362e89319b4535ab18",
+        "runs/pytorch-b": "44fcc5ea2d1b6b809ee1a9d34c253a9d57c3550fb6207826353d7fe687a812bb",
+    }.items():
+        Path(site, "identity.key").write_bytes(b"\x08\x01\x12\x40" + site.ljust(32).encode() + bytes.fromhex(public))
+    Path("runs/pytorch-a/run.key").write_bytes(b64encode(32 * b"0"))
+    # The runs hold a hash of the script, so its ports cannot be changed.
+    sites = [subprocess.Popen([sys.executable, "loop.py", site], stdout=subprocess.PIPE, text=True) for site in "ab"]
+    try:
+        printed = [site.communicate(timeout=3 * HANG_SECONDS)[0].splitlines() for site in sites]
+    finally:
+        for site in sites:
+            site.kill()
+    assert [lines[0] for lines in printed] == Path("loop.expected.txt").read_text().splitlines()
+    assert [lines[1].split(" with ")[0] for lines in printed] == ["ends at 120"] * 2
+    assert printed[0][2] == printed[1][2]
+
+
 @pytest.mark.filterwarnings("error")
 def test_a_position_opens_with_and_without_the_length_of_an_epoch():
     stored = STORED.with_name("fb77b2c3") / "torch-a/batches.pt"

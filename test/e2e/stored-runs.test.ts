@@ -276,6 +276,9 @@ const INTERRUPTED: [release: string, run: string, steps: number[], flags: string
   ['22090865', 'lora', [12, 13], [EXAMPLES]],
   ['22090865', 'stages', [10, 19, 11], [EXAMPLES]],
   ['22090865', 'rule', [13, 13], [EXAMPLES, '--rule heavy-ball.mjs']],
+  ['17cda4d4', 'answers', [22, 23], ['--data data/mail-a.jsonl', '--data data/mail-b.jsonl']],
+  ['17cda4d4', 'stages', [21, 22, 34], [EXAMPLES, '--host stage-0', '--host stage-1']],
+  ['17cda4d4', 'torch', [21, 21], [EXAMPLES]],
 ]
 
 for (const [release, run, steps, flags] of INTERRUPTED) {
