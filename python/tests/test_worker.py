@@ -94,10 +94,10 @@ def test_a_batch_gives_the_tokens_of_single_examples(config):
 def test_out_of_memory_halves_the_micro_batch_and_keeps_the_gradient():
     model = adapted(GRANITE)
     expected = model.gradients(EXAMPLES)["values"].clone()
-    most = 1
+    most = max(len(example["tokens"]) for example in EXAMPLES) - 1
 
     def exhaust(_, gradients):
-        if len(gradients[0]) > most:
+        if gradients[0].shape[:2].numel() > most:
             torch.empty(2**60)
 
     # Late in the backward pass, when a part of the gradient has been written.
@@ -120,7 +120,7 @@ def test_each_example_is_clipped_by_itself():
 
 
 @pytest.mark.parametrize(
-    ("gigabytes", "expected"), [(80, ("bfloat16", False, 4)), (24, ("bfloat16", True, 2)), (10, ("nf4", True, 1))]
+    ("gigabytes", "expected"), [(80, ("bfloat16", False, 4)), (22, ("bfloat16", True, 4)), (8.5, ("nf4", True, 2))]
 )
 def test_the_plan_for_llama_8b_follows_from_the_memory(gigabytes, expected):
     sizes = Sizes(8_030_000_000, 6_980_000_000, 2_621_440, 32, 128_256)
@@ -130,10 +130,16 @@ def test_the_plan_for_llama_8b_follows_from_the_memory(gigabytes, expected):
 
 def test_a_base_takes_4_bits_if_one_example_would_not_fit_beside_it():
     qwen, card = Sizes(4_022_000_000, 3_633_000_000, 36 * 57_344, 36, 151_936), Device("cuda", "a GPU", True, None)
-    plan = make_plan(card, qwen, 11.5e9, 4, 2048, None)
+    plan = make_plan(card, qwen, 11.5e9, 4, 8192, None)
     assert (plan.weights, plan.lacking_bytes) == ("nf4", 0)
-    assert make_plan(card, qwen, 11.5e9, 4, 2048, None, trained=100).weights == "bfloat16"
-    assert make_plan(card, qwen, 6e9, 4, 2048, None).summary().endswith("may exceed the memory by 1.5 GB")
+    assert make_plan(card, qwen, 6e9, 4, 8192, None).summary().endswith("may exceed the memory by 1.4 GB")
+
+
+def test_the_plan_counts_one_chunk_of_logits_or_those_of_the_answers_but_all_at_a_stage():
+    sizes = Sizes(parameters=10**6, quantizable=10**6, units=1000, blocks=4, vocabulary=250_000)
+    cases = (sizes, 1e9, None), (sizes, 0.7e9, None), (sizes, 0.7e9, 100), (replace(sizes, is_stage=True), 1e9, None)
+    plans = [make_plan(CPU, each, memory, 1, 2048, None, trained) for each, memory, trained in cases]
+    assert [plan.lacking_bytes > 0 for plan in plans] == [False, True, False, True]
 
 
 def test_the_plan_counts_the_copies_of_the_adapter():

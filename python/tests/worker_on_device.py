@@ -1,6 +1,7 @@
 """The worker on the emulated device. test_worker.py runs these tests in a process of their own."""
 
 import os
+from functools import partial
 from math import prod
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -11,6 +12,7 @@ import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 
 from murmur_mesh._worker.__main__ import Worker
+from murmur_mesh._worker.adapter import Adapter
 from murmur_mesh._worker.architecture import linear_layers, skeleton
 from murmur_mesh._worker.device import CPU, Device
 
@@ -96,15 +98,65 @@ def test_every_request_agrees_with_the_cpu(device, options, weights, limit):
     assert model.worker.model.plan.weights == weights
 
 
-@pytest.mark.parametrize(("device", "waits"), [(NEW, 4), (OLD, 5)])
-def test_a_step_copies_adapter_and_gradient_once(device, waits):
-    """Waits: adapter, batch, transformers' look for packed sequences, gradient, and float16's overflow check."""
-    model = Loaded(device)
+def crossings(request):
+    """Returns the waits of a request that has been made before, and its bytes by their target."""
+    request()
     emu.rules.waits.clear()
     emu.rules.copied.clear()
-    model.gradient()
-    assert emu.rules.waits.total() == waits
-    assert emu.rules.copied == {"cpu": len(model.adapter) + 4, "emu": len(model.adapter) + 8 * (4 * 59 + 2 * 140)}
+    request()
+    return emu.rules.waits.total(), emu.rules.copied
+
+
+# The inputs with their positions, the trained tokens with their places, and the examples' bounds.
+BATCH_BYTES = 8 * (2 * 176 + 2 * 140 + 6)
+
+
+@pytest.mark.parametrize(("device", "waits"), [(NEW, 3), (OLD, 4)])
+def test_a_gradient_for_the_host_copies_adapter_and_gradient_once(device, waits):
+    """Waits: adapter, batch, gradient, and float16's overflow check."""
+    model = Loaded(device)
+    assert crossings(model.gradient) == (
+        waits,
+        {"cpu": len(model.adapter) + 4, "emu": len(model.adapter) + BATCH_BYTES},
+    )
+
+
+ADAM = {"kind": "adamw", "beta1": 0.9, "keep2": 0.9, "gain2": 0.1, "meanGain": 0.1, "epsilon": 1e-4}
+ADAM |= {"rate": 0.01, "decay": 0.001, "clip": {"threshold": 1, "ceiling": 1}}
+
+
+def holding(device, *factors, expert=False):
+    model = Loaded(device, *factors)
+    model.ask("hold", state=["moment1", "moment2"], expert=expert)
+    owners = ["shared", "expert"][: 1 + expert]
+    for owner in owners:
+        model.ask(
+            "write", model.adapter[: len(model.adapter) // len(owners)], owner=owner, vector="parameters", offset=0
+        )
+    model.update = lambda: model.ask("update", examples=EXAMPLES, steps=dict.fromkeys(owners, ADAM), steps_left=0)
+    model.read = lambda vector: model.ask("read", owner="shared", vector=vector, offset=0, length=len(model.adapter))
+    return model
+
+
+@pytest.mark.parametrize("expert", [False, True])
+def test_only_the_batch_the_loss_and_the_norms_cross_in_an_update_or_a_validation(expert):
+    model, expected = holding(NEW, expert=expert), holding(CPU, expert=expert)
+    assert crossings(model.update) == (2, {"cpu": 8 + 4 * expert, "emu": BATCH_BYTES})
+    crossings(expected.update)
+    assert error(model.read("moment1"), expected.read("moment1")) < 0.1
+    validate = partial(model.ask, "validate", examples=EXAMPLES, best=False, with_expert=expert)
+    assert crossings(validate) == (2, {"cpu": 8, "emu": BATCH_BYTES})
+
+
+def test_the_optimizer_survives_a_base_that_leaves_float16():
+    loud = {"up_proj": 1e4, "down_proj": 1e4}
+    models = holding(OLD, loud), holding(CPU, loud)
+    for model in models:
+        model.ask("write", model.adapter, owner="shared", vector="moment1", offset=0)
+        model.update()
+    assert "overflows float16" in models[0].reply["notice"]
+    assert error(*(model.update() for model in models)) < 1e-4
+    assert error(*(model.read("parameters") for model in models)) < 1e-4
 
 
 def test_loss_scaling_keeps_small_gradients_and_repeats_a_step_that_overflows(monkeypatch):
@@ -298,14 +350,15 @@ def test_a_backward_pass_shrinks_although_its_forward_pass_fitted(monkeypatch):
 
 def test_a_backward_pass_that_runs_out_of_memory_midway_counts_once(monkeypatch):
     """The error is raised here, because one that the emulated device raises inside autograd aborts the process."""
-    expected, backward = large_pass(with_adapters(stages(CPU))), torch.autograd.backward
+    expected, backward = large_pass(with_adapters(stages(CPU))), Adapter.backward
 
-    def with_room_for_one_example(output, gradient):
-        backward(output, gradient)
+    def with_room_for_one_example(adapter, output, *others):
+        found = backward(adapter, output, *others)
         if output.shape[1] > 32:
             raise torch.OutOfMemoryError
+        return found
 
-    monkeypatch.setattr(torch.autograd, "backward", with_room_for_one_example)
+    monkeypatch.setattr(Adapter, "backward", with_room_for_one_example)
     assert all(each < 1e-4 for each in map(error, large_pass(with_adapters(stages(CPU))), expected))
 
 

@@ -7,6 +7,8 @@ import { processFolder } from '../support/tiny-text.ts'
 
 Object.assign(process.env, PYTORCH_ON_CPU)
 
+const PYTORCH = { backend: 'pytorch', threads: 1 } as const
+
 /** For GPT-2. python/tests/test_worker.py has the other families. */
 const STAGES = (['pytorch', 'cpu', 'pytorch'] as const).map(backend => ({ backend, threads: 1 }))
 
@@ -27,7 +29,12 @@ for (const [name, kind, conversations] of [
     const base = await hubFolder(name)
     const folder = mkdtempSync(join(processFolder(), 'peft-'))
     let expected: PeftStep | undefined
-    for (const compute of [{ threads: 1 }, { threads: 2, microBatches: 2 }, ...(kind === 'gpt' ? [STAGES] : [])]) {
+    for (const compute of [
+      { threads: 1 },
+      { threads: 2, microBatches: 2 },
+      PYTORCH,
+      ...(kind === 'gpt' ? [STAGES] : []),
+    ]) {
       const step = await adapterStep(base, conversations, folder, compute)
       await writePeft(folder, { ...step, kind })
       expected ??= await runPython<PeftStep>('peft_gradients.py', { base, adapter: folder, conversations })

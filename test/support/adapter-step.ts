@@ -56,7 +56,12 @@ export async function adapterStep(
   await using resources = new AsyncDisposableStack()
   const trainers: Trainer[] = []
   for (const [part, own] of [compute].flat().entries()) {
-    const trainer = await buildTrainer({ ...config, division, own: { ...config.own, part, compute: own } })
+    const trainer = await buildTrainer({
+      ...config,
+      division,
+      averagesGradients: true,
+      own: { ...config.own, part, compute: own },
+    })
     trainers.push(resources.adopt(trainer, each => each.close()))
   }
   const { tensors, length } = layoutParameters(trainers.flatMap(({ layout }) => layout.tensors))

@@ -111,6 +111,10 @@ export interface GradientInit {
   lossScale?: number
   /** Whether the run ends with this step. A stage then sends no batch ahead, from which only the others would learn. */
   isLast?: boolean | undefined
+  /** The steps that are expected to follow, over which a faster way of computing could pay for itself. @default 0 */
+  stepsLeft?: number | undefined
+  /** Work for this thread while another process computes. Backends that keep this thread busy do not call it. */
+  meanwhile?: (() => void) | undefined
   /** Ends a wait for other peers, or a block-wise pass, which can take minutes. @default it never fires */
   signal?: AbortSignal | undefined
 }

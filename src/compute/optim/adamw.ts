@@ -76,19 +76,28 @@ export function updateRanges(
   { learningRate, age, gradientScale, pooling }: UpdateInit,
 ): void {
   const { parameters, gradients, moment1, moment2 } = vectors
-  const { beta1, weightDecay } = init
-  const step = {
-    scale: gradientScale,
-    beta1,
-    decay: 0,
-    ...adamwCorrections(init, learningRate, age),
-    ...secondMomentGains(init, age, pooling),
-  }
+  const factors = adamwFactors(init, learningRate, age, pooling)
+  const step = { ...factors, scale: gradientScale }
   const simd = simdFor(parameters.length, parameters, gradients, moment1, moment2)
   const updateRange = simd ? fastUpdate(simd) : plainUpdate
   for (const { start, end, decays } of ranges) {
-    step.decay = decays ? learningRate * weightDecay : 0
+    step.decay = decays ? factors.decay : 0
     updateRange(vectors, step, start, end)
+  }
+}
+
+/** Returns the numbers by which one step updates every weight that decays. */
+export function adamwFactors(
+  init: Moments,
+  learningRate: number,
+  age: number,
+  pooling: Pooling,
+): Omit<AdamStep, 'scale'> {
+  return {
+    beta1: init.beta1,
+    decay: learningRate * init.weightDecay,
+    ...adamwCorrections(init, learningRate, age),
+    ...secondMomentGains(init, age, pooling),
   }
 }
 

@@ -1,5 +1,6 @@
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import type { SecretRandom } from '../../core/math/secret-random.ts'
+import { addScaled } from '../../core/vectors/vector.ts'
 import { compileClipped } from '../engine/clipped-graph.ts'
 import {
   type BuiltInBackend,
@@ -67,17 +68,31 @@ export function privateGraph(
 ): TrainingGraph {
   const expected = plan.rate * plan.examples
   let latest = 0
+  let drawn: Float32Array | undefined
+  const addNoise = (values: Float32Array): void => {
+    for (const { offset, length, frozen } of gradientTensors(memory))
+      if (!frozen) random.addNormal(values.subarray(offset, offset + length), plan.noise * plan.clip)
+  }
   return {
     ...graph,
     lossAndGradients: async (batch, init) => {
-      const loss = await graph.lossAndGradients(batch, init)
+      let noise: Float32Array | undefined
+      // The noise for a large adapter takes as long as a GPU's step, so it is drawn meanwhile where that is possible.
+      const meanwhile = (): void => {
+        drawn ??= new Float32Array(memory.gradients.length)
+        addNoise(drawn.fill(0))
+        noise = drawn
+        init?.meanwhile?.()
+      }
+      const loss = await graph.lossAndGradients(batch, { ...init, meanwhile })
+      if (noise) addScaled(memory.gradients, noise, 1)
+      else addNoise(memory.gradients)
       for (const { offset, length, frozen } of gradientTensors(memory)) {
         const gradient = memory.gradients.subarray(offset, offset + length)
         // A frozen tensor gets no noise, so its gradient is cleared: the guarantee must not depend on a backend leaving
         // it out.
         if (frozen) gradient.fill(0)
-        else random.addNormal(gradient, plan.noise * plan.clip)
-        for (let i = 0; i < length; i++) gradient[i] = gradient[i]! / expected
+        else for (let i = 0; i < length; i++) gradient[i] = gradient[i]! / expected
       }
       // An empty batch has no loss, so the latest one is repeated. Its noise counts like any other.
       if (Object.values(batch)[0]!.length > 0) latest = loss

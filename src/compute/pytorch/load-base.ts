@@ -37,6 +37,8 @@ export interface LoadedBase {
   weights: string
   /** The memory that was free before loading, on a GPU that has memory of its own. */
   deviceBytes?: number | undefined
+  /** Whether it computes on a GPU. */
+  isAccelerated?: boolean
 }
 
 interface LoadReply extends Omit<LoadedBase, 'worker'>, DeviceReport {
@@ -64,7 +66,7 @@ export async function loadBase(
     const { summary, weights, freeBytes, problem, gpuProcess } = reply
     if (gpuProcess) void worker.ended.then(addGpuProcess(gpuProcess))
     if (problem) onWarning?.(gpuWarning(problem))
-    return { worker, summary, weights, deviceBytes: freeBytes ?? undefined }
+    return { worker, summary, weights, deviceBytes: freeBytes ?? undefined, isAccelerated: Boolean(gpuProcess) }
   } catch (error) {
     await worker.close()
     throw error

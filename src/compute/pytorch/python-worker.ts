@@ -12,7 +12,7 @@ export const INSTALL_PYTORCH =
   'run `pip install "./python[finetune]"` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it'
 
 /** The protocol's version, as in python/src/murmur_mesh/_worker/__main__.py. */
-const PROTOCOL = 3
+const PROTOCOL = 4
 
 /** The deadline of a request, in case a device hangs. One step of a large model on a CPU can take most of an hour. */
 const DEADLINE_MS = 3 * 3_600_000
@@ -54,11 +54,13 @@ interface Hello {
   memory?: MemoryAddress | null
 }
 
-interface RequestInit {
+export interface RequestInit {
   /** The values sent with the request, such as the adapter's parameters. @default none: the adapter stays as it is */
   values?: ArrayBufferView | undefined
   /** Receives the reply's first values, even after an abort. The reply then holds the rest. */
   into?: ArrayBufferView | undefined
+  /** Called once the worker has the request. It may block this thread without holding the worker up. */
+  meanwhile?: (() => void) | undefined
   signal?: AbortSignal | undefined
 }
 
@@ -145,9 +147,9 @@ export class PythonWorker implements AsyncDisposable {
   async request<Fields>(
     task: string,
     fields: object = {},
-    { values = new Float32Array(0), into = new Float32Array(0), signal }: RequestInit = {},
+    { values = new Float32Array(0), into = new Float32Array(0), meanwhile, signal }: RequestInit = {},
   ): Promise<Reply<Fields>> {
-    const exchange = (): Promise<Reply<Fields>> => this.#exchange({ task, ...fields }, values, into)
+    const exchange = (): Promise<Reply<Fields>> => this.#exchange({ task, ...fields }, values, into, meanwhile)
     return await withDeadline(systemClock, DEADLINE_MS, 'waiting for PyTorch', signal, inner =>
       this.#turn.run(exchange, inner),
     )
@@ -168,14 +170,24 @@ export class PythonWorker implements AsyncDisposable {
     await this.close()
   }
 
-  async #exchange<Fields>(request: object, payload: ArrayBufferView, into: ArrayBufferView): Promise<Reply<Fields>> {
+  async #exchange<Fields>(
+    request: object,
+    payload: ArrayBufferView,
+    into: ArrayBufferView,
+    meanwhile?: () => void,
+  ): Promise<Reply<Fields>> {
     let bytes = new Uint8Array(0)
-    const reply = await this.#frames.ask(request, { payload, replyBytes: Infinity }, () =>
-      this.#frames.receive(replySchema, ({ error }, length) => {
+    const reply = await this.#frames.ask(request, { payload, replyBytes: Infinity }, async () => {
+      if (meanwhile) {
+        // A long request leaves in pieces, for which the event loop must turn.
+        if (this.#frames.isBackedUp) await new Promise(sent => this.#child.stdin.write('', sent))
+        meanwhile()
+      }
+      return await this.#frames.receive(replySchema, ({ error }, length) => {
         bytes = new Uint8Array(Math.max(0, length - into.byteLength))
         return error ? [] : [into, bytes]
-      }),
-    )
+      })
+    })
     this.#hasAnswered = true
     addChildTime(reply.cpuMs)
     if (reply.error) throw new MurmurError({ ...reply.error, details: { backend: 'pytorch' } })

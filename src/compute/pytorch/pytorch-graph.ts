@@ -1,54 +1,31 @@
-import { examplesOf } from '../data/examples/example-batch.ts'
 import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
-import type { PythonWorker } from './python-worker.ts'
-
-interface PytorchGraphInit {
-  /** Length of a window of text. */
-  context: number
-  threads: number
-  /** See `CompileGraphInit`. */
-  clip: number | undefined
-  /** Called when the worker has had to change how it fits the model into memory, with a summary of the new plan. */
-  onNotice(message: string, summary: string | undefined): void
-}
+import type { PytorchPasses } from './pytorch-passes.ts'
+import { SentVector } from './sent-vector.ts'
 
 /**
- * Returns a training graph that a Python worker computes, which must have loaded a base. The graph takes whole batches,
- * and its `release` closes the worker.
+ * Returns a training graph that a Python worker computes, for parameters and gradients in main memory. The graph takes
+ * whole batches, and its `release` closes the worker.
+ * @param clip see `CompileGraphInit`
  */
-export function pytorchGraph(
-  worker: PythonWorker,
-  memory: TrainingMemory,
-  { context, threads, clip, onNotice }: PytorchGraphInit,
-): TrainingGraph {
-  const run = async (
-    task: string,
-    fields: object,
-    signal?: AbortSignal,
-    into?: Float32Array,
-  ): Promise<Float32Array> => {
-    const { values, notice, summary } = await worker.request<{ notice?: string; summary?: string }>(task, fields, {
-      values: memory.parameters,
-      into,
-      signal,
+export function pytorchGraph(passes: PytorchPasses, memory: TrainingMemory, clip: number | undefined): TrainingGraph {
+  const adapter = new SentVector()
+  const withAdapter = async <T>(ask: (values: Float32Array | undefined) => Promise<T>): Promise<T> =>
+    await ask(adapter.ifChanged(memory.parameters)).catch((error: unknown) => {
+      adapter.forget()
+      throw error
     })
-    if (notice) onNotice(notice, summary)
-    return values
-  }
   return {
     backend: 'pytorch',
-    threads,
+    threads: passes.threads,
     activationBytes: undefined,
-    async lossAndGradients(batch, { signal } = {}) {
-      const [loss] = await run('gradients', { examples: examplesOf(batch, context), clip }, signal, memory.gradients)
-      return loss!
-    },
-    async evaluate(batch) {
-      const asked = !batch.inputs && { best: true }
-      const [loss, accuracy, ...best] = await run('evaluate', { examples: examplesOf(batch, context), ...asked })
-      return { loss: loss!, metrics: { accuracy: accuracy! }, ...(asked && { best }) }
-    },
+    lossAndGradients: (batch, { signal, meanwhile, stepsLeft = 0 } = {}) =>
+      withAdapter(async values => {
+        const init = { values, into: memory.gradients, signal, meanwhile }
+        const [loss] = await passes.compute('gradients', batch, { clip, steps_left: stepsLeft }, init)
+        return loss!
+      }),
+    evaluate: batch => withAdapter(values => passes.measure('evaluate', batch, {}, { values })),
     async orthogonalize() {}, // no tensor of an adapter has `matrices`
-    release: () => worker.close(),
+    release: () => passes.worker.close(),
   }
 }

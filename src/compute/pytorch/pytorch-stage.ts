@@ -1,7 +1,7 @@
-import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import type { Batch, TrainingMemory } from '../engine/engine.ts'
 import type { SequenceGraphs } from '../pipeline/adapted-stage.ts'
 import type { PythonWorker } from './python-worker.ts'
+import { SentVector } from './sent-vector.ts'
 
 /**
  * Returns the passes of a pipeline stage that a Python worker has loaded. Their `release` closes the worker. The
@@ -19,15 +19,10 @@ export function pytorchStage(
     if (reply.notice) onNotice(reply.notice)
     return reply.values
   }
-  // Steps, exchanges and recovery all write the parameters, so changes are found by comparing with a copy of what was
-  // sent.
-  const onDevice: { adapter?: Float32Array; predicted?: Float32Array } = {}
+  const onDevice = { adapter: new SentVector(), predicted: new SentVector() }
   const send = async (kind: keyof typeof onDevice, values: Float32Array): Promise<void> => {
-    const known = onDevice[kind]
-    if (known && Buffer.compare(rawBytes(known), rawBytes(values)) === 0) return
-    known?.set(values)
-    onDevice[kind] = known ?? values.slice()
-    await run('set_adapter', { predicted: kind === 'predicted' }, onDevice[kind])
+    const changed = onDevice[kind].ifChanged(values)
+    if (changed) await run('set_adapter', { predicted: kind === 'predicted' }, changed)
   }
   const head = (batch: Batch, gradient?: Float32Array): Promise<Float32Array> =>
     run('head', { ...targetsOf(batch), trains: gradient !== undefined }, batch.inputs as Float32Array, gradient)

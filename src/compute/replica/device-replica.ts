@@ -1,4 +1,3 @@
-import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import { microBatches, microBatchSeed, zeroBatch } from '../engine/batches.ts'
 import { type Batch, type Measurement, meanMeasurement, type Precision, type TracedBackend } from '../engine/engine.ts'
@@ -16,7 +15,14 @@ import type { UpdateSettings } from '../optim/update-settings.ts'
 import { DeviceVector } from './device-vector.ts'
 import { LossScale } from './loss-scale.ts'
 import { rehearse } from './rehearse.ts'
-import type { Replica, ReplicaVectors, StateRange, UpdateInit, UpdateReport } from './replica.ts'
+import {
+  type Replica,
+  type ReplicaVectors,
+  refuseReduce,
+  type StateRange,
+  type UpdateInit,
+  type UpdateReport,
+} from './replica.ts'
 import { StepSessions } from './step-sessions.ts'
 
 export interface DeviceReplicaInit extends UpdateSettings {
@@ -101,13 +107,7 @@ class DeviceReplica implements Replica {
   }
 
   async update(batch: Batch, init: UpdateInit): Promise<UpdateReport> {
-    if (init.reduce) {
-      throw new MurmurError({
-        code: 'USAGE',
-        message: `Expected a backend that keeps gradients in main memory, such as cpu, for averaging gradients, got ${this.backend}`,
-        details: { backend: this.backend },
-      })
-    }
+    refuseReduce(init, this.backend)
     if (!this.#lossScale) return await this.#attempt(batch, init)
     return await this.#lossScale.step(scale => this.#attempt(batch, init, scale))
   }

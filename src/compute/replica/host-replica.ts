@@ -141,12 +141,12 @@ export class HostReplica implements Replica {
 
   async #attempt(
     batch: Batch,
-    { learningRate, age, seed, reduce, beforeChange, signal, norms, pooling, isLast, position }: UpdateInit,
+    { learningRate, age, reduce, beforeChange, norms, pooling, position, ...init }: UpdateInit,
     lossScale?: number,
   ): Promise<UpdateReport> {
     const memory = this.#memory
     this.#c.expert?.beginStep(age, position)
-    const loss = await this.#lossAndGradients(batch, { lossScale, seed, signal, isLast })
+    const loss = await this.#lossAndGradients(batch, { ...init, lossScale })
     const gradients = this.#sum ?? memory.gradients
     if (reduce && Number.isFinite(loss) && allFinite(gradients)) await reduce(gradients)
     this.#statistics.take(gradients)

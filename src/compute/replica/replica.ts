@@ -1,6 +1,7 @@
+import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout, TensorSpec } from '../../core/model/layout.ts'
 import type { GradientNorms } from '../../core/model/step-scaling.ts'
-import type { BackendName, Batch, MeasureInit, Measurement } from '../engine/engine.ts'
+import type { BackendName, Batch, GradientInit, MeasureInit, Measurement } from '../engine/engine.ts'
 import type { Pooling } from '../optim/pooling.ts'
 import type { ExpertFeedback } from './expert-feedback.ts'
 
@@ -25,7 +26,7 @@ export interface StateRange {
   writes: boolean
 }
 
-export interface UpdateInit {
+export interface UpdateInit extends Pick<GradientInit, 'stepsLeft' | 'meanwhile'> {
   /** The norms by which all sites clip alike. They and `pooling` are given if the run has several sites. */
   norms?: GradientNorms | undefined
   pooling?: Pooling | undefined
@@ -46,6 +47,16 @@ export interface UpdateInit {
   isLast?: boolean
   /** Ends a wait for other peers: the update then rejects with its reason, and nothing has changed. */
   signal?: AbortSignal
+}
+
+/** For a replica whose gradient stays on a device. @throws MurmurError `USAGE` if the update is to average it */
+export function refuseReduce({ reduce }: UpdateInit, backend: BackendName): void {
+  if (!reduce) return
+  throw new MurmurError({
+    code: 'USAGE',
+    message: `Expected a backend that keeps gradients in main memory, such as cpu, for averaging gradients, got ${backend}`,
+    details: { backend },
+  })
 }
 
 export interface UpdateReport {
@@ -69,11 +80,15 @@ export interface Replica {
   readonly optimizerState: Readonly<Record<string, ParameterLayout>>
   /** The parameters, for reading only. Absent where they are not one array in main memory. */
   readonly parameters?: Float32Array<SharedArrayBuffer>
+  /** A count of the changes of the parameters, the expert's included. It stands in for `parameters` on a device. */
+  readonly changes?: number
+  /** The number of examples that `evaluate` should get at once. @default those of a validation batch */
+  readonly scoredTogether?: number | undefined
   /** The feedback for copied experts. Absent where the run has none, and where gradients are in a device's memory. */
   readonly feedback?: Pick<ExpertFeedback, 'take' | 'apply'> | undefined
   /** True while an update waits for other peers. `read`, `add` and `evaluate` may be called meanwhile. @default false */
   readonly isWaiting?: boolean
-  /** Milliseconds for which all updates so far have waited for other peers, with nothing to compute. @default 0 */
+  /** Milliseconds for which all updates so far have waited for other peers, or rehearsed faster ways. @default 0 */
   readonly waitedMs?: number
   /**
    * Makes one step of the optimizer. Where the loss or the gradient is not finite, nothing changes and the report says
@@ -86,14 +101,14 @@ export interface Replica {
   /** Copies `into.length` parameters from `offset`. */
   read(offset: number, into: Float32Array): Promise<void>
   /** Sets all parameters, and leaves the optimizer alone. Absent where other peers hold some of them. */
-  write?(parameters: Float32Array): void
+  write?(parameters: Float32Array): void | Promise<void>
   /** Adds `scale * delta` to the parameters from `offset`. */
   add(offset: number, delta: Float32Array, scale: number): Promise<void>
   /**
-   * Returns the dot product of the last gradient with a delta of the parameters from `offset`. The first call returns
+   * Returns the dot product of the last gradient with a delta of the parameters from `offset`. The first call may return
    * undefined, because gradients are stored only from then on. Absent where gradients are out of reach.
    */
-  slope?(offset: number, delta: Float32Array): number | undefined
+  slope?(offset: number, delta: Float32Array): number | undefined | Promise<number | undefined>
   /** Shows `visit` a range of a vector of `optimizerState`, which it may change if `writes` is set. */
   visitState?(range: StateRange, visit: (values: Float32Array) => void): Promise<void>
   /** Copies parameters and optimizer state. */

@@ -7,7 +7,7 @@ import { joinAdapters, scaleRanks, splitGradient } from '../models/joined-adapte
 import type { Model } from '../models/model.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { prepareGradient, type UpdateSettings } from '../optim/update-settings.ts'
-import type { ReplicaVectors, UpdateInit } from './replica.ts'
+import type { Replica, ReplicaVectors, UpdateInit } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
 /** An expert's share of the run's learning rate, where the run names none, as under privacy. */
@@ -31,6 +31,9 @@ export interface ExpertState extends ReplicaVectors {
  * `save` or `score`. Only `saved` has the optimizer's state.
  */
 export type ExpertMoment = 'now' | 'first' | 'saved' | 'scored'
+
+/** Where an expert's parameters and optimizer state lie. `save` fills only the vectors that it is given. */
+export type ExpertMemory = Pick<Replica, 'save' | 'restore'>
 
 interface SiteExpertComponents {
   /** The model and the layout have the ranks of the shared adapter and the expert side by side. */
@@ -56,6 +59,8 @@ export class SiteExpert {
   /** The layout of the shared adapter, and of the expert. */
   readonly layout: ParameterLayout
   readonly parameters: Float32Array<SharedArrayBuffer>
+  /** Whether evaluations measure the shared adapter alone: see `leftOut`. */
+  isLeftOut = false
   readonly #init: SiteExpertInit
   readonly #joined: TrainingMemory
   /** The expert's gradient, summed over the micro-batches of a step. */
@@ -64,6 +69,7 @@ export class SiteExpert {
   readonly #remembered: Partial<Record<ExpertMoment, ExpertState>> = {}
   /** An expert of zeros, which adds nothing to the model and has no gradient. */
   readonly #absent: Float32Array
+  #memory: ExpertMemory
   #age = 0
   #isSkipped = false
 
@@ -78,6 +84,16 @@ export class SiteExpert {
     const optimizer = createOptimizer(init.optimizer)
     // No tensor of an adapter has `matrices`, so nothing is orthogonalized.
     this.#trained = new TrainedRanges({ layout, optimizer, arena, orthogonalize: async () => {} }, undefined)
+    this.#memory = {
+      save: async into => {
+        into.parameters.set(this.parameters)
+        if (Object.keys(into.optimizer).length > 0) this.#trained.save(into.optimizer)
+      },
+      restore: async (parameters, state) => {
+        this.parameters.set(parameters)
+        this.#trained.restore(state)
+      },
+    }
     const stream = random(init.seed).fork('expert')
     const initializers = new Map(model.parameters.map(({ name, initialize }) => [name, initialize]))
     for (const { name, offset, length } of layout.tensors)
@@ -107,8 +123,8 @@ export class SiteExpert {
         splitGradient(tensors, joined.gradients, shared.gradients, this.#gradients)
         return loss
       },
-      evaluate(batch) {
-        join(false)
+      evaluate: batch => {
+        join(this.isLeftOut)
         return graph.evaluate(batch)
       },
       orthogonalize: (vector, layout = this.layout) => graph.orthogonalize(vector, layout),
@@ -131,55 +147,67 @@ export class SiteExpert {
   }
 
   /**
-   * Updates the expert by this site's own gradient, which is clipped separately from the shared adapter's.
+   * Returns the settings of the expert's update in this step, or undefined if it is left out. Call `onUpdated` once it
+   * is made.
    * @param learningRate the shared adapter's learning rate in this step
    */
-  async update(learningRate: number, microBatches: number): Promise<void> {
-    if (this.#isSkipped) return
-    const { expertRate = EXPERT_RATE } = this.#init
-    const { norm, scale } = prepareGradient(this.#gradients, this.#init, { summed: microBatches })
-    if (!Number.isFinite(norm)) return
-    if (!this.#remembered.first) this.remember('first')
-    await this.#trained.update(
-      { parameters: this.parameters, gradients: this.#gradients },
-      { learningRate: expertRate * learningRate, age: this.#age++, scale: scale / microBatches },
-    )
+  async planUpdate(learningRate: number): Promise<Pick<UpdateInit, 'learningRate' | 'age'> | undefined> {
+    if (this.#isSkipped) return undefined
+    if (!this.#remembered.first) await this.remember('first')
+    return { learningRate: (this.#init.expertRate ?? EXPERT_RATE) * learningRate, age: this.#age }
   }
 
-  /** Runs a task while the expert is all zeros, so that the model is the shared adapter alone. No step may overlap it. */
+  onUpdated(): void {
+    this.#age++
+  }
+
+  /** Updates an expert in main memory by this site's own gradient, which is clipped separately from the shared adapter's. */
+  async update(learningRate: number, microBatches: number): Promise<void> {
+    const planned = await this.planUpdate(learningRate)
+    if (!planned) return
+    const { norm, scale } = prepareGradient(this.#gradients, this.#init, { summed: microBatches })
+    if (!Number.isFinite(norm)) return
+    const vectors = { parameters: this.parameters, gradients: this.#gradients }
+    await this.#trained.update(vectors, { ...planned, scale: scale / microBatches })
+    this.onUpdated()
+  }
+
+  /** Hands the expert to a replica that holds and updates it on a device. `parameters` are then no longer current. */
+  async moveTo(device: ExpertMemory): Promise<void> {
+    await device.restore(this.parameters)
+    this.#memory = device
+  }
+
+  /** Runs a task in which the model is the shared adapter alone. No step may overlap it. */
   async leftOut<T>(task: () => Promise<T>): Promise<T> {
-    const own = this.parameters.slice()
-    this.parameters.fill(0)
+    this.isLeftOut = true
     try {
       return await task()
     } finally {
-      this.parameters.set(own)
+      this.isLeftOut = false
     }
   }
 
   /** Remembers the present state, because steps go on while the model of this moment is scored and written to disk. */
-  remember(moment: Exclude<ExpertMoment, 'now'>): void {
-    this.#remembered[moment] = this.#copy(moment)
+  async remember(moment: Exclude<ExpertMoment, 'now'>): Promise<void> {
+    this.#remembered[moment] = await this.#copy(moment)
   }
 
-  read(moment: ExpertMoment): ExpertState {
-    return this.#remembered[moment] ?? this.#copy(moment)
+  async read(moment: ExpertMoment): Promise<ExpertState> {
+    return this.#remembered[moment] ?? (await this.#copy(moment))
   }
 
-  write({ parameters, optimizer, optimizerAge }: ExpertState): void {
-    this.parameters.set(parameters)
-    this.#trained.restore(optimizerAge > 0 ? optimizer : undefined)
+  async write({ parameters, optimizer, optimizerAge }: ExpertState): Promise<void> {
+    await this.#memory.restore(parameters, optimizerAge > 0 ? optimizer : undefined)
     this.#age = optimizerAge
   }
 
-  #copy(moment: ExpertMoment): ExpertState {
-    const parameters = this.parameters.slice()
-    if (moment !== 'saved') return { parameters, optimizer: {}, optimizerAge: 0 }
-    const vectors = Object.entries(this.#trained.state).map(
+  async #copy(moment: ExpertMoment): Promise<ExpertState> {
+    const vectors = Object.entries(moment === 'saved' ? this.#trained.state : {}).map(
       ([name, { tensors, length }]) => [name, { tensors, values: new Float32Array(length) }] as const,
     )
-    const optimizer = Object.fromEntries(vectors)
-    this.#trained.save(optimizer)
-    return { parameters, optimizer, optimizerAge: this.#age }
+    const copy = { parameters: new Float32Array(this.layout.length), optimizer: Object.fromEntries(vectors) }
+    await this.#memory.save(copy)
+    return { ...copy, optimizerAge: moment === 'saved' ? this.#age : 0 }
   }
 }

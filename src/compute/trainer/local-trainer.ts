@@ -14,6 +14,7 @@ import {
 } from '../../core/vectors/parameters.ts'
 import { allFinite, copyVector } from '../../core/vectors/vector.ts'
 import type { BatchSource } from '../data/batches.ts'
+import { PreparedBatches } from '../data/prepared-batches.ts'
 import type { Batch } from '../engine/engine.ts'
 import { poolingAt } from '../optim/pooling.ts'
 import type { Replica, ReplicaVectors, UpdateInit } from '../replica/replica.ts'
@@ -74,6 +75,7 @@ export class LocalTrainer implements Trainer {
   readonly #c: LocalTrainerComponents
   readonly #init: LocalTrainerInit
   readonly #boundary = new BoundaryTasks()
+  readonly #batches: PreparedBatches
   readonly #validation: ValidationSet
   #saved: ReplicaVectors | undefined
   /** The batch of the last step, which the next step overwrites. */
@@ -95,6 +97,7 @@ export class LocalTrainer implements Trainer {
   constructor(components: LocalTrainerComponents, init: LocalTrainerInit) {
     this.#c = components
     this.#init = init
+    this.#batches = new PreparedBatches(components.batches)
     this.#validation = new ValidationSet(components, init.description.tokensPerStep)
     this.layout = components.replica.layout
     this.description = init.description
@@ -176,7 +179,8 @@ export class LocalTrainer implements Trainer {
     signal: AbortSignal,
     reduce: UpdateInit['reduce'],
   ): Promise<Omit<StepReport, 'stepMs' | 'wallMs'> | undefined> {
-    const { replica, batches, schedule } = this.#c
+    const { replica, schedule } = this.#c
+    const batches = this.#batches
     const rewarm = Math.min(1, (this.#optimizerAge + 1) / Math.max(1, this.#init.warmup))
     const learningRate =
       this.#scale * this.#init.learningRate * Math.min(schedule(this.#step + this.#lead, this.#steps), rewarm)
@@ -185,17 +189,21 @@ export class LocalTrainer implements Trainer {
     this.#lastBatch = batches.next()
     this.steady?.hold(this.#step)
     const beforeChange = () => this.steady?.release()
+    const step = this.#step + 1
+    const share = (step + this.#lead) / (this.#steps ?? this.#init.steps ?? 1)
     const init = {
       norms: this.#scaling.norms,
-      pooling: poolingAt(this.#step + 1, this.#scaling.pooledSites),
+      pooling: poolingAt(step, this.#scaling.pooledSites),
       learningRate,
       trunkRate: this.#trunkRate(),
       age: this.#optimizerAge,
       seed,
       reduce,
       beforeChange,
-      position: { step: this.#step + 1, share: (this.#step + this.#lead + 1) / (this.#steps ?? this.#init.steps ?? 1) },
-      isLast: this.#step + this.#lead + 1 === (this.#steps ?? this.#init.steps),
+      position: { step, share },
+      stepsLeft: share > 0 ? Math.max(0, step / share - step) : 0,
+      meanwhile: () => batches.prepare(),
+      isLast: step + this.#lead === (this.#steps ?? this.#init.steps),
       signal,
     }
     const update = replica.update(this.#lastBatch, init).finally(beforeChange)
@@ -274,7 +282,7 @@ export class LocalTrainer implements Trainer {
         throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
       }
       if (this.#step > latest) return { step: this.#step, isLate: true }
-      const slope = withSlope ? this.#c.replica.slope?.(offset, delta) : undefined
+      const slope = withSlope ? await this.#c.replica.slope?.(offset, delta) : undefined
       await this.#c.replica.add(offset, delta, scale)
       return { step: this.#step, slope: slope && scale * slope, ...this.#tolerance(scale) }
     })
@@ -336,22 +344,22 @@ export class LocalTrainer implements Trainer {
   score(parameters: Float32Array, { captures }: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined> {
     return this.#atBoundary(async () => {
       const { replica } = this.#c
-      this.#c.expert?.remember('scored')
+      await this.#c.expert?.remember('scored')
       if (!replica.write) return undefined
       const own = captures ? parameters : new Float32Array(parameters.length)
       await replica.read(0, own)
       try {
-        if (!captures) replica.write(parameters)
+        if (!captures) await replica.write(parameters)
         return { ...(await this.#validation.evaluate({}, signal)), step: this.#step }
       } finally {
-        if (!captures) replica.write(own)
+        if (!captures) await replica.write(own)
       }
     })
   }
 
   save(): Promise<TrainerState> {
     return this.#atBoundary(async () => {
-      const { replica, batches } = this.#c
+      const { replica } = this.#c
       this.#saved ??= {
         parameters: sharedFloats(this.layout.length),
         optimizer: Object.fromEntries(
@@ -362,8 +370,8 @@ export class LocalTrainer implements Trainer {
         ),
       }
       await replica.save(this.#saved)
-      this.#c.expert?.remember('saved')
-      return { ...this.#saved, step: this.#step, optimizerAge: this.#optimizerAge, batches: batches.save() }
+      await this.#c.expert?.remember('saved')
+      return { ...this.#saved, step: this.#step, optimizerAge: this.#optimizerAge, batches: this.#batches.save() }
     })
   }
 
@@ -376,7 +384,7 @@ export class LocalTrainer implements Trainer {
       await this.#c.replica.restore(parameters, isFresh ? undefined : optimizer)
       this.#step = state.step
       this.#optimizerAge = optimizerAge
-      this.#c.batches.restore(state.batches)
+      this.#batches.restore(state.batches)
     })
   }
 
@@ -422,7 +430,7 @@ export class LocalTrainer implements Trainer {
   async #close(): Promise<void> {
     await this.#running?.catch(() => {}) // the caller of `run` gets this error
     await this.#boundary.drain()
-    this.#c.batches.close()
+    this.#batches.close()
     await this.#c.replica.release()
   }
 

@@ -16,6 +16,8 @@ import { privateGraph } from '../privacy/private-graph.ts'
 import { choosePytorch, type PytorchChoice } from '../pytorch/choose-pytorch.ts'
 import { type LoadBaseInit, loadBase } from '../pytorch/load-base.ts'
 import { pytorchGraph } from '../pytorch/pytorch-graph.ts'
+import { PytorchPasses } from '../pytorch/pytorch-passes.ts'
+import { PytorchReplica } from '../pytorch/pytorch-replica.ts'
 import { pytorchStage } from '../pytorch/pytorch-stage.ts'
 import type { ExamplePacking } from '../replica/example-graph.ts'
 import { buildReplica } from '../replica/host-replica.ts'
@@ -54,8 +56,8 @@ export async function pytorchFor(
 }
 
 /**
- * Opens a replica whose losses and gradients come from PyTorch. Parameters and optimizer stay in this process, so all
- * else works as on any backend.
+ * Opens a replica that PyTorch computes. Parameters and optimizer stay on its device, unless the gradient must come to
+ * this process anyway: to be averaged, or to get its noise from a cryptographic source.
  * @param config a configuration for which `pytorchFor` chose PyTorch
  * @throws MurmurError see `loadBase`
  */
@@ -67,7 +69,7 @@ export async function pytorchReplica(
   const { context } = config.model as AdapterSettings
   const threads = init.threads ?? (await threadShare())
   const onWarning = warnerOf(onNotice)
-  let { worker, summary, deviceBytes } = await loadBase((config.own.models!.base as StoredBase).transformers, {
+  const base = await loadBase((config.own.models!.base as StoredBase).transformers, {
     ...loadSettings(config, layout),
     threads,
     rows: init.batchSize / init.microBatches,
@@ -79,30 +81,28 @@ export async function pytorchReplica(
     onWarning,
     signal,
   })
-  const memory = { layout, parameters, gradients: arena.floats(layout.length) }
-  const compile = async (bound: TrainingMemory): Promise<TrainingGraph> => {
-    const graph = pytorchGraph(worker, bound, {
-      context,
-      threads,
-      clip: protection?.plan.clip,
-      onNotice(message, changed) {
-        summary = changed ?? summary
-        onWarning(message)
-      },
-    })
+  const passes = new PytorchPasses(base, { context, threads, onWarning })
+  const open = async (): Promise<Replica> => {
+    const isResident = !protection && !init.averagesGradients
+    const replica = isResident ? await PytorchReplica.open({ passes, layout, expert }, parameters, config) : undefined
     // A device may load a model and yet lack its kernels, or memory for a long example. A trial pass finds that out
     // while another backend can still take over.
-    const batch = packing ? largestExample(packing) : zeroBatch(model.inputs(1))
-    const rehearsal: Promise<unknown> = evaluatesOnly ? graph.evaluate(batch) : graph.lossAndGradients(batch)
-    await (signal ? abortable(rehearsal, signal) : rehearsal).catch(async (error: unknown) => {
-      await graph.release()
-      throw error
-    })
-    return protection ? privateGraph(graph, bound, protection) : graph
+    await passes.rehearse(packing ? largestExample(packing) : zeroBatch(model.inputs(1)), !evaluatesOnly)
+    if (replica) return replica
+    const memory = { layout, parameters, gradients: arena.floats(layout.length) }
+    const compile = async (bound: TrainingMemory): Promise<TrainingGraph> => {
+      const graph = pytorchGraph(passes, bound, protection?.plan.clip)
+      return protection ? privateGraph(graph, bound, protection) : graph
+    }
+    const graph = await (expert ? expert.graph(memory, compile) : compile(memory))
+    return buildReplica(config, { graph, memory, arena, expert })
   }
-  const graph = await (expert ? expert.graph(memory, compile) : compile(memory))
-  const replica = buildReplica(config, { graph, memory, arena, expert })
-  return { replica, plan: { summary: why ? `${why} ${summary}` : summary, deviceBytes } }
+  const replica = await (signal ? abortable(open(), signal) : open()).catch(async (error: unknown) => {
+    await base.worker.close()
+    throw error
+  })
+  const { summary } = passes
+  return { replica, plan: { summary: why ? `${why} ${summary}` : summary, deviceBytes: base.deviceBytes } }
 }
 
 /**

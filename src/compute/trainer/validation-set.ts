@@ -31,14 +31,15 @@ export class ValidationSet {
   #known = { model: '', batches: new WeakMap<Batch, Measurement>() }
 
   constructor(components: ValidationSetComponents, tokensPerStep: number) {
-    this.#c = components
+    const { replica, validation } = components
+    const together = validation[0]?.sizes && replica.scoredTogether
+    this.#c = together ? { ...components, validation: regrouped(validation, together) } : components
     this.#tokensPerStep = tokensPerStep
   }
 
   async evaluate(init: EvaluateInit, signal?: AbortSignal): Promise<Omit<Evaluation, 'step'>> {
-    const { replica, validation, answers, checkLabels, expert } = this.#c
-    const vectors = answers && replica.parameters ? [replica.parameters, expert?.parameters] : []
-    const model = vectors.map(values => values && sha256Of(rawBytes(values))).join('')
+    const { validation, answers, checkLabels } = this.#c
+    const model = answers ? this.#identify() : ''
     if (!model || model !== this.#known.model) this.#known = { model, batches: new WeakMap() }
     const asked = init.answers ? answers?.slice(0, init.answers) : undefined
     const batches =
@@ -61,6 +62,16 @@ export class ValidationSet {
     return { ...evaluation, metrics: { ...metrics, exactMatch: exact.length / asked.length }, count: asked.length }
   }
 
+  /** Returns a text that changes with the model; it is empty where that cannot be told. */
+  #identify(): string {
+    const { replica, expert } = this.#c
+    const { changes, parameters } = replica
+    if (changes !== undefined) return `${changes} ${expert?.isLeftOut}`
+    if (!parameters) return ''
+    const vectors = expert && !expert.isLeftOut ? [parameters, expert.parameters] : [parameters]
+    return vectors.map(values => sha256Of(rawBytes(values))).join('')
+  }
+
   async #measure(batch: Batch, signal?: AbortSignal, init?: MeasureInit): Promise<Measurement> {
     const { replica, clock } = this.#c
     signal?.throwIfAborted()
@@ -79,6 +90,13 @@ export class ValidationSet {
       return validation[i]?.sizes?.length === some.length ? validation[i] : exampleBatch(some.flatMap(examplesIn))
     })
   }
+}
+
+/** Puts the examples of some batches into batches of another size. */
+function regrouped(batches: readonly Batch[], size: number): Batch[] {
+  const examples = batches.flatMap(examplesIn)
+  const count = Math.ceil(examples.length / size)
+  return Array.from({ length: count }, (_, i) => exampleBatch(examples.slice(i * size, (i + 1) * size)))
 }
 
 /** Returns for each example its answers, each with the tokens that the model predicted in its place. */

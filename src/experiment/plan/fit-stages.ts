@@ -12,8 +12,8 @@ type Format = keyof typeof FORMATS
 /** The share of a device's memory that the weights may take in bfloat16. A PyTorch worker quantizes a larger base. */
 const WEIGHTS_SHARE = 0.75
 
-/** A stage's device holds the adapter, its gradient, their sum, and the current and the predicted weights. */
-const ADAPTER_COPIES = 5
+/** A stage's device holds the adapter and its gradient, both also in 16 bits, their sum, and the current and the predicted weights. */
+const ADAPTER_COPIES = 6
 
 /** How one pipeline stage fits the GPU of its host. */
 export interface StageFit {

@@ -14,7 +14,7 @@ from .._base.frames import NOTHING, Frames, fresh_room
 from .._base.shared_memory import SharedMemory
 from . import Float16Overflow, Json, Refusal
 
-PROTOCOL = 3
+PROTOCOL = 4
 """Raised with every change of a request or reply. murmur refuses a worker with another version."""
 
 
@@ -86,6 +86,13 @@ class Worker:
                 plan = self.model.plan
                 found = {"summary": plan.summary(), "weights": plan.weights, "freeBytes": plan.device.free_bytes}
                 return {**found, "problem": problem, "gpuProcess": None if plan.device.kind == "cpu" else os.getpid()}
+            case "hold":
+                from .replica import Replica
+
+                self.replica = Replica(lambda: self.model, **request)
+                return {}
+            case "read" | "write" | "add" | "slope":
+                return getattr(self.replica, task)(values, **request) or {}
             case "set_adapter" | "forward" | "backward" | "head" | "collect" | "extend" | "logits":  # of a stage
                 return getattr(self.model, task)(values, **request) or {}
         if "adapter" in request:
@@ -93,22 +100,26 @@ class Worker:
         elif values:
             self.model.set_adapter(values)
         with suppress(Float16Overflow):
-            return dict(getattr(self.model, task)(**request))
+            return self._compute(task, request)
         self._leave_float16()
-        reply, summary = getattr(self.model, task)(**request), self.model.plan.summary()
+        reply, summary = self._compute(task, request), self.model.plan.summary()
         notice = f"This model overflows float16, so it was loaded again. {summary}"
         return {**reply, "summary": summary, "notice": notice}
+
+    def _compute(self, task: str, request: Json) -> Json:
+        return dict(getattr(self.replica if task in ("update", "validate") else self.model, task)(**request))
 
     def _leave_float16(self) -> None:
         from .loading import load
 
-        adapter, device = self.model.parameters.cpu(), self.model.plan.device
+        adapter, device = self.model.parameters, self.model.plan.device
         adapters, chosen = self.model.adapters, self.model.chosen
         del self.model
         device.release_memory()
         self._loaded["float16"] = False
         self.model = load(**self._loaded)
-        self.model.parameters.copy_(adapter)
+        self.model.adapter.parameters = adapter
+        self.model.adapter.refresh()
         self.model.adapters, self.model.chosen = adapters, chosen
 
 

@@ -23,6 +23,16 @@ class Device:
     """The amount that the allocator's limit is a fraction of. None if it has no such limit."""
     fuses_attention: bool = True
     """Whether torch's attention surely has a kernel here that trains without storing its weights."""
+    has_graphs: bool = False
+    """Whether it can replay recorded kernels. Passes then have a few fixed shapes."""
+
+    def prepare(self) -> None:
+        if self.kind == "cuda":
+            # cuDNN's attention builds a plan for each shape, and so for each generated token, and never frees one.
+            torch.backends.cuda.enable_cudnn_sdp(False)
+            # CUDA cannot record its default stream, so everything runs on another.
+            torch.cuda.synchronize()
+            torch.cuda.set_stream(torch.cuda.Stream())
 
     def cap_memory(self, most: float) -> None:
         """Makes the allocator fail beyond `most` bytes, so that a smaller batch is tried.
@@ -96,7 +106,8 @@ def find_device() -> Device:
         free, total = torch.cuda.mem_get_info()
         name = f"{torch.cuda.get_device_name()} ({library})"
         # The cards that lack bfloat16 also lack FlashAttention.
-        return Device("cuda", name, has_bfloat16, None if is_unified else free, total, fuses_attention=has_bfloat16)
+        own = None if is_unified else free
+        return Device("cuda", name, has_bfloat16, own, total, fuses_attention=has_bfloat16, has_graphs=True)
     if torch.backends.mps.is_available():
         if "PYTORCH_MPS_HIGH_WATERMARK_RATIO" not in os.environ:
             torch.mps.set_per_process_memory_fraction(1.0)  # by default it swaps up to 1.7 before it raises an error
@@ -128,6 +139,7 @@ class Sizes:
     """Inputs and outputs of all linear layers, which is about what the backward pass keeps for a token."""
     blocks: int
     vocabulary: int
+    is_stage: bool = False
     waiting: int = 0
     """Further micro-batches that a pipeline stage holds between their two passes."""
     width: int = 0
@@ -145,6 +157,8 @@ class Plan:
     checkpointing: bool = False
     rows: int = 0
     """Examples in a micro-batch; 0 for generation."""
+    tokens: int = 0
+    """The length of the longest example."""
     lacking_bytes: float = 0
     """By the estimate, if even the leanest plan does not fit."""
     saving: str = ""
@@ -172,6 +186,9 @@ class Plan:
 WEIGHTS_SHARE = 0.75
 """Of the memory. A larger base leaves too little for activations."""
 
+MOST_LOGITS = 2**26
+"""The logits that are computed at once. They take 256 MB in float32."""
+
 KEPT_SQUARES = 2
 """Unfused attention keeps its weights for the backward pass twice: in float32, and in the base's format."""
 
@@ -190,15 +207,16 @@ def make_plan(
     float16: bool = True,
 ) -> Plan:
     """The most exact and then the fastest plan that fits. An example has at most `tokens`, and logits for `trained`."""
-    plan = Plan(device, dtype_for(device, weights, float16), rows=rows)
+    plan = Plan(device, dtype_for(device, weights, float16), rows=rows, tokens=tokens)
 
     def needed(rows: int, checkpointing: bool) -> float:
         units = sizes.units * (min(1, 2 / sizes.blocks) if checkpointing else 1)
         units += sizes.waiting * (sizes.blocks * sizes.width if checkpointing else sizes.units)
         kept_blocks = 1 if checkpointing else sizes.blocks * (1 + sizes.waiting)
         units += sizes.unfused_heads * tokens * (KEPT_SQUARES * kept_blocks + PASSING_SQUARES)
-        # LoRA keeps its inputs in float32, and the loss three copies of the logits.
-        activations = rows * (tokens * units + 3 * (trained or tokens) * sizes.vocabulary)
+        # The loss holds three copies of the logits. A pipeline stage computes those of a whole pass.
+        logits = rows * (trained or tokens) * sizes.vocabulary
+        activations = rows * tokens * units + 3 * (logits if sizes.is_stage else min(logits, MOST_LOGITS))
         return plan.weight_bytes(sizes) + 4 * (sizes.adapter + activations)
 
     is_tight = plan.weight_bytes(sizes) > WEIGHTS_SHARE * memory or needed(min(rows, 1), True) > memory

@@ -33,11 +33,9 @@ DTYPES = {
 PROCESS_BYTES = 600e6
 """Of Python with its libraries, about."""
 
-ADAPTER_COPIES = 2
-"""A device holds the adapter's parameters and their gradient."""
-
-STAGE_ADAPTER_COPIES = 5
-"""A stage that trains also holds the sum of the gradients, and the current and the predicted weights."""
+ADAPTER_COPIES = 6
+"""A device holds the adapter and its gradient, both also in the base's precision, and Adam's two moments. In their
+place, a stage holds the sum of the gradients, and the current and the predicted weights."""
 
 
 @dataclass
@@ -92,15 +90,17 @@ def load(
     empty, zeros = stage_skeleton(config, stage["blocks"]) if stage else (skeleton(config), {})
     layers = linear_layers(empty)
     device = find_device()
+    device.prepare()
     sizes = Sizes(
         parameters=empty.num_parameters(),
         quantizable=sum(prod(layer["shape"]) for layer in layers),
         units=sum(sum(layer["shape"]) for layer in layers),
         blocks=len({layer["block"] for layer in layers}),
         vocabulary=empty.get_input_embeddings().weight.shape[0],
+        is_stage=bool(stage),
         waiting=stage["slots"] - 1 if stage else 0,
         width=empty.get_input_embeddings().weight.shape[1],
-        adapter=(STAGE_ADAPTER_COPIES if stage and rows else ADAPTER_COPIES) * adapter_size(layers, lora),
+        adapter=ADAPTER_COPIES * adapter_size(layers, lora),
         unfused_heads=unfused_heads(empty, device),
     )
     free = memory["free"] if device.free_bytes is None else device.free_bytes

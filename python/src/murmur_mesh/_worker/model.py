@@ -5,17 +5,24 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-import peft
 import torch
 from torch.nn.functional import cross_entropy
 from torch.nn.utils.rnn import pad_sequence
-from torch.utils.checkpoint import checkpoint
 from transformers import GenerationConfig
 
 from . import Float16Overflow, Json, Refusal
-from .architecture import linear_layers
+from .adapter import Adapter
+from .batch_layout import Pass, trained_tokens
+from .blocks import Blocks
 from .device import Plan, is_out_of_memory
+from .logits import Logits
 from .loss_scale import LossScale
+from .norms import fuse_norms
+from .passes import Passes
+from .tuning import Tuning
+
+SCORED_TOGETHER = 8
+"""A pass without a gradient keeps no activations, so it takes so many micro-batches."""
 
 
 class AdaptedModel:
@@ -28,42 +35,21 @@ class AdaptedModel:
         self.adapters: dict[str, torch.Tensor] = {}
         self.chosen: str | None = None
         self.loss_scale = LossScale() if plan.dtype == torch.float16 else None
-        self.parameters = torch.zeros(0)
-        # transformers' own checkpointing needs training mode, whose dropout would change the loss.
-        for name in {layer["block"] for layer in linear_layers(base)}:
-            block = base.get_submodule(name)
-            block.forward = partial(self._run_block, block.forward)
-        if lora:
-            self._add_lora(**lora)
+        blocks = Blocks(base, plan)
+        fuse_norms(base)
+        self.adapter = Adapter(base, self._device, plan.dtype, **lora or {"rank": 1, "alpha": 1, "layers": []})
+        # The last value is for the loss, which JSON could not carry if it is not finite.
+        self._result = torch.zeros(len(self.parameters) + 1 if plan.rows else 0, device=self._device)
+        self.passes = Passes(base, plan, self.adapter)
+        self.tuning = Tuning(self.passes, blocks, plan.device)
         base.eval()
         for module in base.modules():
             # In evaluation mode, bitsandbytes may repack weights for a CPU kernel that has no backward pass.
             module.training = plan.rows > 0 and type(module).__module__.startswith("bitsandbytes")
 
-    def _add_lora(self, rank: int, alpha: float, layers: list[str], frozen: bool = False) -> None:
-        known = dict(self.base.named_modules())
-        names = [name if name in known else f"{self.base.base_model_prefix}.{name}" for name in layers]
-        if missing := [layer for layer, name in zip(layers, names, strict=True) if name not in known]:
-            message = f"This release of transformers has no layer {missing[0]}: install the one that started the run"
-            raise Refusal("MODEL_MISMATCH", message)
-        peft.get_peft_model(self.base, peft.LoraConfig(r=rank, lora_alpha=alpha, target_modules=names))  # type: ignore[arg-type]
-        tensors = [self.base.get_parameter(f"{name}.lora_{half}.default.weight") for name in names for half in "AB"]
-        sizes = [tensor.numel() for tensor in tensors]
-        self.parameters = torch.zeros(sum(sizes), device=self._device)
-        # The last value is for the loss, which JSON could not carry if it is not finite.
-        self._result = torch.zeros(sum(sizes) + 1, device=self._device)
-        for tensor, values, gradient in zip(
-            tensors, self.parameters.split(sizes), self._result[:-1].split(sizes), strict=True
-        ):
-            tensor.data = values.view_as(tensor)
-            tensor.grad = gradient.view_as(tensor)
-        for lora_a in tensors[::2]:
-            lora_a.requires_grad_(not frozen)
-
-    def _run_block(self, forward: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        if self.plan.checkpointing and torch.is_grad_enabled():
-            return checkpoint(partial(forward, **kwargs), *args, use_reentrant=False)
-        return forward(*args, **kwargs)
+    @property
+    def parameters(self) -> torch.Tensor:
+        return self.adapter.parameters
 
     def set_adapter(self, values: memoryview) -> None:
         self.parameters.copy_(torch.frombuffer(values, dtype=torch.float32))
@@ -88,57 +74,69 @@ class AdaptedModel:
                 raise
         return adapter.clone()
 
-    def gradients(self, examples: list[Json], clip: float | None = None) -> Json:
-        """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped ones, for DP-SGD."""
+    def gradients(self, examples: list[Json], clip: float | None = None, steps_left: float = 0) -> Json:
+        """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped ones, for DP-SGD.
+
+        `steps_left` says how much a faster way of computing could still save.
+        """
 
         def scaled(some: list[Json], scale: float) -> torch.Tensor:
             self._result.zero_()
-            for part in self._micro_batches(some):
-                loss = cross_entropy(*self._predict(part), reduction="sum") / trained_tokens(some)
-                (scale * loss).backward()
-                self._result[-1] += loss.detach()
+            count = trained_tokens(some)
+            for own in self.passes.of(some, self.plan.rows):
+                self.passes.weight.fill_(scale / count)
+                self.tuning.train(own)
+                self.adapter.add_gradient(self._result[:-1])
+                self._result[-1:].add_(self.passes.loss, alpha=1 / count)
             return self._result
 
         def mean(some: list[Json]) -> torch.Tensor:
             return self.loss_scale.step(partial(scaled, some)) if self.loss_scale else scaled(some, 1)
 
         def clipped(limit: float) -> torch.Tensor:
-            total = torch.zeros_like(self._result)
+            total, count = torch.zeros_like(self._result), trained_tokens(examples)
             for example in examples:
                 own = mean([example])
                 total[:-1] += own[:-1] * (limit / own[:-1].norm()).clamp(max=1)
-                total[-1] += own[-1] * trained_tokens([example]) / trained_tokens(examples)
+                total[-1] += own[-1] * trained_tokens([example]) / count
             return total
 
-        return self._within_memory(lambda: mean(examples) if clip is None else clipped(clip))
+        self.adapter.refresh()
+        with self.tuning.step(steps_left):
+            reply = self._within_memory(lambda: mean(examples) if clip is None else clipped(clip))
+        return reply | {"way": self.tuning.way, "rehearsedMs": 1000 * self.tuning.rehearsed_seconds}
 
-    @torch.no_grad()
     def evaluate(self, examples: list[Json], best: bool = False) -> Json:
         """Loss and accuracy; with `best`, then the most probable token in place of each trained one."""
 
         def measure() -> torch.Tensor:
-            sums, predicted = [], {}
-            for part in self._micro_batches(examples):
-                logits, targets = self._predict(part)
-                tokens = logits.argmax(1)
-                sums.append(torch.stack([cross_entropy(logits, targets, reduction="sum"), (tokens == targets).sum()]))
-                for example, own in zip(part, tokens.split([sum(each["trained"][1:]) for each in part]), strict=True):
-                    predicted[id(example)] = own.float()
-            means = torch.stack(sums).sum(0) / trained_tokens(examples)
+            sums = torch.zeros(2, device=self._device)
+            predicted: dict[int, torch.Tensor] = {}
+            for own in self.passes.of(examples, self.plan.rows * (SCORED_TOGETHER if self.passes.attention else 1)):
+                found = [sums[:0]]
+                for logits, targets in self._predict(own):
+                    tokens = logits.argmax(1)
+                    sums += torch.stack([cross_entropy(logits, targets, reduction="sum"), (tokens == targets).sum()])
+                    found.append(tokens.float())
+                counts = [sum(each["trained"][1:]) for each in own.examples]
+                predicted |= zip(map(id, own.examples), torch.cat(found).split(counts), strict=True)
+            means = sums / trained_tokens(examples)
             return torch.cat([means, *(predicted[id(example)] for example in examples)]) if best else means
 
+        self.adapter.refresh()
         return self._within_memory(measure)
 
-    @torch.no_grad()
     def review(self, tokens: list[int], first: int, symbols: int) -> Json:
         """For each token from `first` on: the most probable one, its own log-probability, and the former's lead."""
 
         def compute() -> torch.Tensor:
-            example = {"tokens": tokens, "trained": [i >= first for i in range(len(tokens))]}
-            logits, targets = self._predict([example])
-            top, best = logits[:, :symbols].topk(2)
-            own = -cross_entropy(logits[:, :symbols], targets, reduction="none")
-            return torch.stack([best[:, 0], own, top[:, 0] - top[:, 1]], 1)
+            [own] = self.passes.of([{"tokens": tokens, "trained": [i >= first for i in range(len(tokens))]}], 1)
+            found = []
+            for logits, targets in self._predict(own):
+                top, best = logits[:, :symbols].topk(2)
+                likelihood = -cross_entropy(logits[:, :symbols], targets, reduction="none")
+                found.append(torch.stack([best[:, 0], likelihood, top[:, 0] - top[:, 1]], 1))
+            return torch.cat(found)
 
         return self._within_memory(compute)
 
@@ -151,7 +149,8 @@ class AdaptedModel:
         cache = self._caches.pop((self.chosen, *tokens[:-1]), {})
         inputs = torch.tensor([tokens[-1:] if cache else tokens], device=self._device)
         wanted = torch.full((1,), inputs.shape[1] - 1, device=self._device)
-        logits, output = self._forward(inputs, wanted, use_cache=True, **cache)
+        forward = Logits(self.base, wanted, input_ids=inputs, use_cache=True, **cache)
+        logits, output = self._checked(next(forward.chunks())[2]), forward.output
         # transformers is moving to the first of these names.
         key = next((key for key in ("cache", "past_key_values", "cache_params") if key in output), None)
         self._caches[(self.chosen, *tokens)] = {key: output[key]} if key else {}
@@ -180,47 +179,24 @@ class AdaptedModel:
         return {"values": pad_sequence(rows, batch_first=True)}
 
     def _continue(self, prompts: list[list[int]], count: int, ends: list[int], symbols: int) -> torch.Tensor:
-        def checked(_: torch.Tensor, logits: torch.Tensor) -> torch.Tensor:
-            if self.loss_scale and not logits.sum().isfinite():
-                raise Float16Overflow
-            return logits[:, :symbols]
-
         width = max(map(len, prompts))
         padded = torch.tensor([[-1] * (width - len(prompt)) + prompt for prompt in prompts], device=self._device)
         # A model's own defaults may sample, penalize repetitions or end at other tokens.
         self.base.generation_config = GenerationConfig(max_new_tokens=count, eos_token_id=ends or None, pad_token_id=0)
         inputs = {"input_ids": padded.clamp(min=0), "attention_mask": (padded >= 0).long()}
-        tokens: torch.Tensor = self.base.generate(**inputs, logits_processor=[checked])
+        tokens: torch.Tensor = self.base.generate(
+            **inputs, logits_processor=[lambda _, logits: self._checked(logits)[:, :symbols]]
+        )
         return tokens[:, width:].contiguous()
 
-    def _micro_batches(self, examples: list[Json]) -> Iterator[list[Json]]:
-        ordered = sorted(examples, key=lambda example: -len(example["tokens"]))  # for less padding
-        return (ordered[i : i + self.plan.rows] for i in range(0, len(ordered), self.plan.rows))
+    def _predict(self, own: Pass) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
+        return ((self._checked(logits), targets) for logits, targets in self.passes.predict(own))
 
-    def _predict(self, examples: list[Json]) -> tuple[torch.Tensor, torch.Tensor]:
-        """Logits and targets of the trained tokens. Padding comes last, where a causal model needs no mask for it."""
-        tokens, trained = (
-            pad_sequence([torch.tensor(example[key]) for example in examples], batch_first=True)
-            for key in ("tokens", "trained")
-        )
-        # Chosen on the host and sent in one piece: each mask and each copy would wait for the device.
-        mask = trained[:, 1:]
-        parts = [tokens[:, :-1].flatten(), mask.flatten().nonzero()[:, 0], tokens[:, 1:][mask]]
-        inputs, wanted, targets = torch.cat(parts).to(self._device).split([len(part) for part in parts])
-        return self._forward(inputs.view(mask.shape), wanted, use_cache=False)[0], targets
-
-    def _forward(self, inputs: torch.Tensor, wanted: torch.Tensor, **options: Any) -> tuple[torch.Tensor, Any]:
-        def pick(values: torch.Tensor) -> torch.Tensor:
-            return values.flatten(0, 1).index_select(0, wanted)
-
-        # The head runs only where its logits count. A hook keeps what the model does with them, such as soft-capping.
-        with self.base.get_output_embeddings().register_forward_pre_hook(lambda _, args: pick(args[0])[None]):
-            output = self.base(input_ids=inputs, return_dict=True, **options)
-        logits = (pick(output.logits) if output.logits.shape[:2] == inputs.shape else output.logits[0]).float()
-        # In training, the loss scale looks once for the whole batch.
-        if self.loss_scale and not torch.is_grad_enabled() and not logits.sum().isfinite():
+    def _checked(self, logits: torch.Tensor) -> torch.Tensor:
+        """In training, the loss scale looks for an overflow, once for the whole batch."""
+        if self.loss_scale and not logits.sum().isfinite():
             raise Float16Overflow
-        return logits, output
+        return logits
 
     def _drop_recomputable(self) -> bool:
         """Frees what the device holds between requests and can compute again. Returns whether there was any."""
@@ -248,6 +224,9 @@ class AdaptedModel:
                 if not is_out_of_memory(error):
                     raise
             # Only here has the traceback let go of the failed pass.
+            if self.tuning.give_up_graphs():
+                self.plan.device.release_memory()
+                continue
             has_freed = self._drop_recomputable()
             self.plan.device.release_memory()
             if not (shrink or self._shrink)() and not has_freed:
@@ -272,7 +251,3 @@ class RowLimit:
             return False
         self.most = max(least, tried // 2)
         return True
-
-
-def trained_tokens(examples: list[Json]) -> int:
-    return max(1, sum(sum(example["trained"][1:]) for example in examples))

@@ -116,9 +116,10 @@ class AdaptedStage(AdaptedModel):
             incoming = piece.of(output_gradient)
             if piece.start > piece.prefix:
                 incoming[:, : piece.prefix] = 0  # The prefix's output came from the first piece.
-            torch.autograd.backward(output, self._upload(incoming))
-            if gradient is not None and inputs.grad is not None:
-                found = inputs.grad.cpu()
+            earlier = self.adapter.backward(output, self._upload(incoming), [inputs] if inputs.requires_grad else [])
+            self.adapter.add_gradient(self._result[:-1])
+            if gradient is not None:
+                found = earlier[0].cpu()
                 gradient[:, : piece.prefix] += found[:, : piece.prefix]
                 gradient[:, piece.own] = found[:, piece.prefix :]
         return gradient
@@ -164,6 +165,7 @@ class AdaptedStage(AdaptedModel):
     def _load(self, adapter: torch.Tensor | None) -> None:
         if adapter is not None and adapter is not self._loaded:
             self.parameters.copy_(adapter)
+            self.adapter.refresh()
             self._loaded = adapter
 
     def _run_piece(self, own: OpenPass, piece: Piece) -> tuple[torch.Tensor, torch.Tensor]:

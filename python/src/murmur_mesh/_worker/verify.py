@@ -12,12 +12,15 @@ import torch
 
 from . import Json
 from .architecture import linear_layers, skeleton
+from .batch_layout import Pass
 from .cut import stage_skeleton
 from .decoding import DecodingStage
 from .device import Device, Plan, dtype_for, find_device
 from .loading import with_weights
 from .model import AdaptedModel
+from .rehearsal import Rehearsal
 from .stage import AdaptedStage
+from .tuning import Tuning
 
 TOLERANCES = {"float32": 0.01, "float16": 0.02, "bfloat16": 0.1, "nf4": 0.6}
 """Relative, of the gradient or the logits. Rounding to 4 bits changes each weight by about a tenth."""
@@ -32,6 +35,7 @@ NOTHING = memoryview(b"")
 
 FAMILIES: dict[str, Json] = {
     "dense": {"model_type": "llama"},
+    "window": {"model_type": "mistral", "sliding_window": 8},
     "mixture": {"model_type": "mixtral", "num_local_experts": 4, "num_experts_per_tok": 2},
     "recurrent": {"model_type": "mamba", "state_size": 8},
 }
@@ -81,11 +85,17 @@ def lora_for(model: Any) -> Json:
     return LORA | {"layers": [layer["name"] for layer in linear_layers(model)]}
 
 
-def whole(reference: Reference, plan: Plan) -> Computation:
+def adapted(reference: Reference, plan: Plan) -> tuple[AdaptedModel, list[Json]]:
+    """Returns the unsplit model, and the reference's examples."""
+    plan.tokens = len(reference.tokens[0])
     empty = skeleton(reference.config)
     model = AdaptedModel(with_weights(empty, reference.weights, plan), plan, lora_for(empty))
     model.parameters.copy_(reference.adapter)
-    examples = [{"tokens": row, "trained": [True] * len(row)} for row in reference.tokens]
+    return model, [{"tokens": row, "trained": [True] * len(row)} for row in reference.tokens]
+
+
+def whole(reference: Reference, plan: Plan) -> Computation:
+    model, examples = adapted(reference, plan)
     return lambda: model.gradients(examples)["values"][:-1].cpu()
 
 
@@ -106,6 +116,7 @@ def generating(reference: Reference, plan: Plan) -> Computation:
 
 def verify() -> Json:
     device = find_device()
+    device.prepare()
     reference_of = cache(partial(Reference, device))
 
     def trial(form: Callable[[Reference, Plan], Computation], plan: Plan, family: str = "dense") -> Json:
@@ -113,7 +124,7 @@ def verify() -> Json:
             reference = reference_of(family)
             return compare(reference, form(reference, plan), TOLERANCES[plan.weights], form is generating)
         except Exception as error:
-            return {"works": False, "found": " ".join(str(error).split())[:300] or repr(error)}
+            return {"works": False, "found": described(error)}
 
     trials: Json = {}
     for suffix, form in ("", whole), (" stage", split):
@@ -124,12 +135,37 @@ def verify() -> Json:
         trials |= {plan.weights + suffix: trial(form, plan) for plan in plans}
     # The other trials use the precision that a stage gets on this device.
     usual = partial(Plan, device, dtype_for(device, None, float16=False))
+    trials["sliding window"] = trial(whole, usual(rows=ROWS), "window")
+    trials["mixture"] = trial(whole, usual(rows=ROWS), "mixture")
+    trials["recurrent"] = trial(whole, usual(rows=ROWS), "recurrent")
+    if device.has_graphs:
+        trials["replayed step"] = rehearse(reference_of("dense"), usual(rows=ROWS), Tuning.rehearse_replay)
+        trials["compiled step"] = rehearse(reference_of("dense"), usual(rows=ROWS), Tuning.rehearse_compiled)
     trials["packed stage"] = trial(packed, usual(rows=1))
     trials["mixture stage"] = trial(packed, usual(rows=1), "mixture")
     trials["recurrent stage"] = trial(packed, usual(rows=1), "recurrent")
     trials["staged generation"] = trial(generating, usual())
     trials["recurrent generation"] = trial(generating, usual(), "recurrent")
     return {"trials": trials}
+
+
+def described(error: Exception) -> str:
+    return " ".join(str(error).split())[:300] or repr(error)
+
+
+def rehearse(reference: Reference, plan: Plan, way: Callable[[Tuning, Pass], Rehearsal]) -> Json:
+    """Reports a rehearsal like those of a run. Failing one is no fault, as training then goes on without that way."""
+    try:
+        model, examples = adapted(reference, plan)
+        [own] = model.passes.of(examples, ROWS)
+        rehearsal = way(model.tuning, own)
+    except Exception as error:
+        return {"works": True, "found": f"not used: {described(error)}"}
+    usual, found = rehearsal.usual, rehearsal.found
+    loss = abs(found.loss / usual.loss - 1)
+    differences = f"the loss differs by {loss:.0e} and the gradient by {rehearsal.difference:.0e}"
+    times = f"{1000 * found.seconds:.2f} ms against {1000 * usual.seconds:.2f} without it"
+    return {"works": True, "found": f"{'passes' if rehearsal.passes else 'not used'}: {differences}; {times}"}
 
 
 def compare(reference: Reference, compute: Computation, limit: float, is_logits: bool) -> Json:

@@ -31,7 +31,7 @@ const train = (...args: string[]): Promise<{ stderr: string }> =>
 /** Makes murmur find a Python that gives these replies, and crashes at any other request. */
 function scriptPython(replies: object): void {
   const script = `#!${process.execPath}
-    const replies = ${JSON.stringify({ hello: { protocol: 3, versions: {} }, ...replies })}
+    const replies = ${JSON.stringify({ hello: { protocol: 4, versions: {} }, ...replies })}
     process.stdin.on('data', bytes => {
       const task = /"task":"(\\w+)"/.exec(bytes)?.[1]
       if (!task) return
@@ -148,7 +148,7 @@ test('a GPU that torch cannot use is named by doctor and at the start', async t 
 
 test('the rehearsal has the length of the longest example', async t => {
   const long = fileWith('b.jsonl', `${readFileSync(data)}\n${jsonl([{ prompt: 'cat 1234567', completion: 'purr' }])}`)
-  scriptPython({ load: {} })
+  scriptPython({ load: {}, hold: {}, write: {} })
   const args = ['--base', await tinyModelFolder(t), '--data', long, '--backend', 'pytorch', '-d', folderWith({})]
   await t.throwsAsync(murmurInProcess('train', ...args).ended, { message: /the driver failed/ })
   const asked = readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1')

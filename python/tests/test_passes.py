@@ -1,0 +1,244 @@
+"""How the backend's worker computes a step: packed, in buckets, with few logits at a time, replayed and compiled."""
+
+import random
+from dataclasses import replace
+from functools import cache
+
+import peft
+import pytest
+import torch
+from test_worker import CONFIGS, FAMILIES, HEADS, SIZES
+from torch.nn.utils.rnn import pad_sequence
+
+from murmur_mesh._worker import logits, packed_attention, rehearsal, replay, tuning
+from murmur_mesh._worker.architecture import linear_layers, skeleton
+from murmur_mesh._worker.batch_layout import PACKED_TOKENS, Pass, micro_batches
+from murmur_mesh._worker.device import CPU, Plan
+from murmur_mesh._worker.loading import with_weights
+from murmur_mesh._worker.model import AdaptedModel
+from murmur_mesh._worker.norms import FusedNorm
+from murmur_mesh._worker.replica import Replica
+
+BUCKETS = replace(CPU, has_graphs=True, fuses_attention=False)
+"""Lays its passes out as a CUDA device does."""
+
+LINEAR = {"linear_key_head_dim": 8, "linear_value_head_dim": 8, "linear_num_key_heads": 2, "linear_num_value_heads": 2}
+LIVELY = {**SIZES, **HEADS, "initializer_range": 0.2}
+KINDS = {config["model_type"]: config for config in CONFIGS}
+KINDS |= {kind: {"model_type": kind, **LIVELY, "sliding_window": 4} for kind in (*FAMILIES, "gemma2", "opt", "gpt_oss")}
+KINDS["gpt_oss"] |= {"num_local_experts": 4, "num_experts_per_tok": 2}
+# Its norms would magnify the rounding of nearly silent layers.
+KINDS["gemma4_text"] = KINDS["gemma4_text"] | {"initializer_range": 0.1, "global_head_dim": 16, "sliding_window": 4}
+KINDS["qwen3_5_text"] = {"model_type": "qwen3_5_text", **LIVELY, **LINEAR}
+KINDS["qwen3_5_text"] |= {"layer_types": ["linear_attention", "full_attention"]}
+RECURRENT = {"lfm2", "mamba2", "qwen3_5_text"}
+
+
+def drawn(*lengths, seed=0):
+    draws = random.Random(seed)
+    return [{"tokens": draws.choices(range(1, 50), k=n), "trained": [i > 1 for i in range(n)]} for n in lengths]
+
+
+EXAMPLES = drawn(3, 90, 17, 60)
+
+
+@cache
+def reference(kind):
+    """Returns a base's weights and an adapter, with the gradient and then the loss of a padded PEFT step."""
+    torch.manual_seed(0)
+    empty = skeleton(KINDS[kind])
+    model = type(empty)(empty.config)
+    for name, each in model.named_parameters():
+        if "norm" in name:
+            each.data += torch.rand_like(each)
+    weights, layers = dict(model.state_dict()), [layer["name"] for layer in linear_layers(empty)]
+    peft.get_peft_model(model, peft.LoraConfig(r=2, lora_alpha=6, target_modules=layers)).eval()
+    trained = [model.get_parameter(f"{name}.lora_{half}.default.weight") for name in layers for half in "AB"]
+    for each in trained:
+        each.data.normal_(std=0.1)
+    tokens, mask = (pad_sequence([torch.tensor(each[key]) for each in EXAMPLES], True) for key in ("tokens", "trained"))
+    found = model(input_ids=tokens, use_cache=False).logits[:, :-1][mask[:, 1:]]
+    loss = torch.nn.functional.cross_entropy(found, tokens[:, 1:][mask[:, 1:]])
+    gradients = torch.autograd.grad(loss, trained, materialize_grads=True)
+    return weights, *(torch.cat([each.detach().flatten() for each in part]) for part in (trained, [*gradients, loss]))
+
+
+def adapted(kind="llama", device=CPU, **lora):
+    empty, plan = skeleton(KINDS[kind]), Plan(device, torch.float32, rows=4, tokens=89)
+    lora = {"rank": 2, "alpha": 6, "layers": [layer["name"] for layer in linear_layers(empty)], **lora}
+    model = AdaptedModel(with_weights(empty, reference(kind)[0], plan), plan, lora)
+    model.parameters.copy_(reference(kind)[1])
+    return model
+
+
+def assert_as_peft(reply, kind="llama"):
+    found, expected = reply["values"], reference(kind)[2]
+    assert found[-1].item() == pytest.approx(expected[-1].item(), rel=1e-5)
+    assert (found - expected)[:-1].norm() < 1e-3 * expected[:-1].norm()
+
+
+class Recorder:
+    """Stands in for CUDA's graphs, and for the clock: each way of computing takes the time that `seconds` gives it."""
+
+    def __init__(self, monkeypatch):
+        self.seconds = {"eager": 1.0, "compiled": 0.8, "replayed": 0.5}
+        self.now, self.recorded, self.replayed, self.compiled = 0.0, 0, 0, 0
+        self.spoil = lambda: None
+        monkeypatch.setattr(replay, "Recorder", lambda: self)
+        monkeypatch.setattr(torch, "compile", self.compile)
+        for module in rehearsal, tuning:
+            monkeypatch.setattr(module, "time", self)
+
+    def perf_counter(self):
+        return self.now
+
+    def watch(self, model):
+        def tick(*_):
+            self.now += self.seconds["compiled" if model.tuning.way.startswith("compiled") else "eager"]
+
+        model.base.register_forward_pre_hook(tick)
+        return model
+
+    def record(self, compute):
+        def run():
+            began = self.now
+            compute()
+            self.spoil()
+            self.now, self.replayed = began + self.seconds["replayed"] * (self.now - began), self.replayed + 1
+
+        self.recorded += 1
+        return run
+
+    def compile(self, forward, **_):
+        self.compiled += 1
+        return forward
+
+
+@pytest.fixture
+def card(monkeypatch):
+    return Recorder(monkeypatch)
+
+
+@pytest.mark.parametrize("device", [CPU, BUCKETS], ids=["exact", "buckets"])
+@pytest.mark.parametrize("kind", KINDS)
+def test_loss_and_gradient_are_those_of_peft_and_only_recurrent_layers_are_padded(card, monkeypatch, kind, device):
+    monkeypatch.setattr(logits, "MOST_LOGITS", 0)  # The 162 trained tokens then take two chunks.
+    model = adapted(kind, device)
+    assert (model.passes.attention is None) == (kind in RECURRENT)
+    assert_as_peft(model.gradients(EXAMPLES), kind)
+    model.plan.checkpointing = True
+    assert_as_peft(model.gradients(EXAMPLES), kind)
+    assert model.evaluate(EXAMPLES)["values"][0].item() == pytest.approx(reference(kind)[2][-1].item(), rel=1e-5)
+
+
+def test_the_blocks_see_no_padding_and_run_once_while_the_head_sees_one_chunk_at_a_time(monkeypatch):
+    monkeypatch.setattr(logits, "MOST_LOGITS", 0)
+    model, seen = adapted(), []
+    assert model.passes.attention
+    for module in model.base.model.layers[1].mlp, model.base.lm_head:
+        module.register_forward_hook(lambda _, __, output: seen.append(output.shape[:2].numel()))
+    model.gradients(EXAMPLES)
+    assert seen == [166, 128, 34]
+
+
+def test_examples_that_see_each_other_are_not_packed(monkeypatch):
+    """One part in a million crosses the bounds, which no comparison of rounded results would find."""
+    attend = packed_attention._attend
+
+    def leaking(module, query, key, value, *others, **options):
+        return attend(module, query, key, value + 1e-6 * value.cumsum(2), *others, **options)
+
+    monkeypatch.setitem(packed_attention.AttentionInterface._global_mapping, packed_attention.NAME, leaking)
+    assert adapted().passes.attention is None
+
+
+def test_a_model_that_ignores_the_positions_is_not_packed():
+    model = adapted("gpt2")
+    model.base.register_forward_pre_hook(lambda _, args, own: (args, own | {"position_ids": None}), with_kwargs=True)
+    assert_as_peft(model.gradients(EXAMPLES), "gpt2")
+    assert model.passes.attention is None
+
+
+@pytest.mark.parametrize(("kind", "is_fused"), [("llama", True), ("olmo2", True), ("gemma3_text", False)])
+def test_only_plain_norms_are_fused(kind, is_fused):
+    assert isinstance(adapted(kind).base.model.norm, FusedNorm) == is_fused
+
+
+def test_fifty_batches_have_a_few_shapes_with_little_filler():
+    draws = random.Random(0)
+    passes = [Pass(drawn(*(draws.randint(40, 400) for _ in range(4))), True, 400) for _ in range(50)]
+    assert len({replace(each.shape, scored=0) for each in passes}) <= 16
+    assert sum(each.shape.length for each in passes) < 1.06 * sum(sum(each.sizes) for each in passes)
+
+
+def test_a_packed_pass_is_bounded_but_takes_any_one_example():
+    groups = micro_batches(drawn(PACKED_TOKENS + 9, 9, PACKED_TOKENS - 9, 9, 9, 9, 9), 3, True)
+    assert [len(group) for group in groups] == [1, 2, 3, 1]
+
+
+def steps(model, count, steps_left):
+    for _ in range(count):
+        reply = model.gradients(EXAMPLES, steps_left=steps_left)
+        assert_as_peft(reply)
+    return reply
+
+
+def test_a_replay_serves_other_examples_of_its_bucket(card):
+    model, expected = card.watch(adapted(device=BUCKETS)), adapted()
+    reply = steps(model, 2, 100)
+    assert (reply["way"], reply["rehearsedMs"]) == ("replayed", 1000)
+    others, before = drawn(50, 40, 30, 20, seed=1), card.replayed
+    torch.testing.assert_close(model.gradients(others)["values"], expected.gradients(others)["values"])
+    assert (card.replayed, card.recorded) == (before + 1, 1)
+
+
+def test_a_short_run_neither_records_nor_compiles(card):
+    assert steps(card.watch(adapted(device=BUCKETS)), 25, 5)["way"] == "eager"
+    assert (card.recorded, card.compiled) == (0, 0)
+
+
+@pytest.mark.parametrize("fault", ["slower", "gradient", "loss", "error"])
+def test_a_replay_that_fails_its_rehearsal_is_never_used(card, fault):
+    model = card.watch(adapted(device=BUCKETS))
+    card.seconds["replayed"] = 1.1 if fault == "slower" else 0.5
+    faults = {"gradient": lambda: model.adapter.pass_gradient.mul_(1.01), "loss": lambda: model.passes.loss.mul_(1.01)}
+    card.spoil = (faults | {"slower": card.spoil, "error": lambda: 1 / 0})[fault]
+    assert steps(model, 5, 100)["way"] == "eager"
+    assert card.recorded == 1
+
+
+def test_graphs_give_way_before_the_micro_batch_shrinks(card):
+    model = card.watch(adapted(device=BUCKETS))
+    steps(model, 2, 100)
+    card.spoil = lambda: torch.empty(2**60)
+    assert (steps(model, 3, 100)["way"], model.plan.rows) == ("eager", 4)
+
+
+@pytest.mark.parametrize(
+    ("fault", "way"),
+    [(None, "compiled and replayed"), ("slower", "replayed"), ("wrong", "replayed"), ("error", "replayed")],
+)
+def test_a_long_run_is_compiled_if_that_is_the_same_and_faster(card, monkeypatch, fault, way):
+    model = card.watch(adapted(device=BUCKETS))
+    card.seconds["compiled"] = 1.1 if fault == "slower" else 0.8
+    if fault in ("wrong", "error"):
+        factor = {"wrong": lambda: 1.5, "error": lambda: 1 / 0}[fault]
+        monkeypatch.setattr(torch, "compile", lambda own, **_: lambda x, **others: own(x * factor(), **others))
+    assert steps(model, tuning.TIMED_STEPS + 3, 10_000)["way"] == way
+
+
+SGD = {"kind": "sgd", "rate": 1, "momentum": 0, "nesterov": False, "weightDecay": 0.5}
+
+
+def test_a_frozen_a_neither_learns_nor_decays():
+    model = adapted(frozen=True)
+    Replica(lambda: model, [], expert=False).update(EXAMPLES, {"shared": SGD}, 0)
+    pairs = zip(*map(model.adapter.split, (model.parameters, reference("llama")[1])), strict=True)
+    assert [torch.equal(*pair) for pair in pairs] == [True, False] * 14
+
+
+def test_a_step_that_is_not_finite_changes_nothing():
+    model = adapted()
+    model.base.lm_head.weight[0, 0] = torch.nan
+    assert Replica(lambda: model, [], expert=False).update(EXAMPLES, {"shared": SGD}, 0)["values"].isnan().all()
+    assert torch.equal(model.parameters, reference("llama")[1])
