@@ -9,6 +9,7 @@ from tempfile import TemporaryDirectory
 import emulated_device as emu
 import pytest
 import torch
+from test_step_rules import RULES
 from torch.utils._python_dispatch import TorchDispatchMode
 
 from murmur_mesh._worker.__main__ import Worker
@@ -45,7 +46,7 @@ class Loaded:
             tensors = {name: tensor for name, tensor in tensors.items() if (".1." in name) == (block == 1)}
         lora = {"rank": 4, "alpha": 4, "layers": [layer["name"] for layer in layers]}
         limits = {"threads": 1, "memory": {"free": 1e10, "used": 0}, "rows": 4, "tokens": 60}
-        self.ask("load", config=CONFIG, tensors=tensors, lora=lora, **limits | options)
+        self.ask("load", config=CONFIG, tensors=tensors, lora=lora, loss_scale=RULES["lossScale"], **limits | options)
 
     def ask(self, task, values=b"", **fields):
         with pytest.MonkeyPatch.context() as patch:
@@ -167,7 +168,7 @@ def test_loss_scaling_keeps_small_gradients_and_repeats_a_step_that_overflows(mo
     scale.scale = 2.0**24
     assert error(model.gradient(), expected) < 0.01
     assert scale.scale == 2.0**23
-    monkeypatch.setattr("murmur_mesh._worker.loss_scale.PATIENCE", 1)
+    monkeypatch.setattr(scale, "_patience", 1)
     scale.scale = 1
     assert error(model.gradient(), expected) > 0.1
     assert scale.scale == 2

@@ -2,6 +2,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/machine/free-memory.ts'
 import { addGpuProcess } from '../../core/machine/gpu-processes.ts'
 import type { TransformersModel } from '../models/frozen-model.ts'
+import { LOSS_SCALE } from '../replica/loss-scale.ts'
 import { type DeviceReport, gpuWarning } from './choose-pytorch.ts'
 import { PythonWorker } from './python-worker.ts'
 
@@ -61,7 +62,7 @@ export async function loadBase(
   const worker = await PythonWorker.start(signal)
   try {
     const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }
-    const fields = { ...model, ...init, memory }
+    const fields = { ...model, ...init, memory, loss_scale: LOSS_SCALE }
     const reply = await worker.request<LoadReply>('load', fields, { signal })
     const { summary, weights, freeBytes, problem, gpuProcess } = reply
     if (gpuProcess) void worker.ended.then(addGpuProcess(gpuProcess))

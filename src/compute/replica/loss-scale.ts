@@ -1,16 +1,17 @@
 import type { UpdateReport } from './replica.ts'
 
-const INITIAL = 2 ** 16
-const LARGEST = 2 ** 24
-/** Steps without overflow before the scale is doubled. */
-const PATIENCE = 2000
+/**
+ * The first and the largest scale, and the steps without overflow before it is doubled. The PyTorch backend is sent
+ * these too.
+ */
+export const LOSS_SCALE = { initial: 2 ** 16, largest: 2 ** 24, patience: 2000 }
 
 /**
  * Dynamic loss scaling (Micikevicius et al. 2018, arXiv:1710.03740, section 3.2): finds the largest power of two for
  * which gradients do not overflow. A step that overflows is repeated with half the scale, so no batch is skipped.
  */
 export class LossScale {
-  #scale = INITIAL
+  #scale = LOSS_SCALE.initial
   #steps = 0
 
   /**
@@ -33,8 +34,8 @@ export class LossScale {
 
   #grow(): void {
     this.#steps++
-    if (this.#steps < PATIENCE) return
+    if (this.#steps < LOSS_SCALE.patience) return
     this.#steps = 0
-    this.#scale = Math.min(LARGEST, 2 * this.#scale)
+    this.#scale = Math.min(LOSS_SCALE.largest, 2 * this.#scale)
   }
 }

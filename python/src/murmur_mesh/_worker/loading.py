@@ -84,6 +84,7 @@ def load(
     trained: int | None = None,
     float16: bool = True,
     stage: Json | None = None,
+    loss_scale: Json | None = None,
 ) -> AdaptedModel:
     """A `stage` names its `blocks`, and has `slots` for micro-batches in flight. Without `rows`, it generates."""
     torch.set_num_threads(threads)
@@ -120,7 +121,7 @@ def load(
     base = with_weights(empty, {name: StoredTensor(**tensor) for name, tensor in tensors.items()} | zeros, plan)
     if stage and rows:
         return AdaptedStage(base, plan, lora, stage["slots"])
-    return (DecodingStage if stage else AdaptedModel)(base, plan, lora)
+    return DecodingStage(base, plan, lora) if stage else AdaptedModel(base, plan, lora, loss_scale)
 
 
 def unfused_heads(empty: Any, device: Device) -> int:

@@ -6,16 +6,13 @@ import torch
 
 from . import Float16Overflow
 
-LARGEST = 2.0**24
-PATIENCE = 200
-"""Steps without overflow before the scale is doubled."""
-
 
 class LossScale:
     """A step that overflows is repeated with a lower scale, so no batch is skipped."""
 
-    def __init__(self) -> None:
-        self.scale = 2.0**12
+    def __init__(self, initial: float = 1, largest: float = 1, patience: int = 1) -> None:
+        """murmur sends these. The scale doubles after `patience` steps without overflow, and without them stays 1."""
+        self.scale, self._largest, self._patience = float(initial), largest, patience
         self._steps = 0
 
     def step(self, attempt: Callable[[float], torch.Tensor]) -> torch.Tensor:
@@ -27,6 +24,6 @@ class LossScale:
             self._steps = 0
         result[:-1] /= self.scale
         self._steps += 1
-        if self._steps % PATIENCE == 0:
-            self.scale = min(LARGEST, 2 * self.scale)
+        if self._steps % self._patience == 0:
+            self.scale = min(self._largest, 2 * self.scale)
         return result

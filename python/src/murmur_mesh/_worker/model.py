@@ -28,13 +28,13 @@ SCORED_TOGETHER = 8
 class AdaptedModel:
     """An example is `tokens` and, for each of them, whether it is `trained`. Tensors are returned as `values`."""
 
-    def __init__(self, base: Any, plan: Plan, lora: Json | None) -> None:
+    def __init__(self, base: Any, plan: Plan, lora: Json | None, loss_scale: Json | None = None) -> None:
         self.base, self.plan = base, plan
         self._device = plan.device.kind
         self._caches: dict[tuple[str | int | None, ...], Any] = {}
         self.adapters: dict[str, torch.Tensor] = {}
         self.chosen: str | None = None
-        self.loss_scale = LossScale() if plan.dtype == torch.float16 else None
+        self.loss_scale = LossScale(**loss_scale or {}) if plan.dtype == torch.float16 else None
         blocks = Blocks(base, plan)
         fuse_norms(base)
         self.adapter = Adapter(base, self._device, plan.dtype, **lora or {"rank": 1, "alpha": 1, "layers": []})
