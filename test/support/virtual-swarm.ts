@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto'
+import type { TrainingGraph } from '../../src/compute/engine/engine.ts'
 import type { PrivacyOptions } from '../../src/compute/privacy/privacy-settings.ts'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
+import type { TrainerConfig } from '../../src/compute/trainer/trainer-config.ts'
 import { TrainerPool } from '../../src/compute/trainer/trainer-pool.ts'
 import type { Recorded, TelemetryEvent } from '../../src/core/events/telemetry.ts'
 import { random } from '../../src/core/math/random.ts'
@@ -15,11 +17,15 @@ import { type SimulatedNetwork, simulatedNetwork } from '../../src/network/simul
 import type { Transport } from '../../src/network/transport.ts'
 import { createPeer, type Peer } from '../../src/peer/peer.ts'
 import type { PauseReason } from '../../src/peer/training/limits/pauses.ts'
+import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
+import type { ReportStore } from '../../src/run/records/report-files.ts'
 import type { RunSpecification } from '../../src/run/specification/schema.ts'
 
 export interface VirtualSwarmInit {
   specification: RunSpecification
+  /** Of all trainers, which then share its partition. @default that of the specification, which then names the data */
+  config?: TrainerConfig
   /** By name. The n-th peer trains on the n-th partition. */
   peers: Readonly<Record<string, VirtualMember>>
   links: LinksInit
@@ -47,7 +53,11 @@ interface VirtualMember {
   /** How it protects its data. @default it does not */
   privacy?: PrivacyOptions
   /** Puts something else in its trainer's place. */
-  wrap?(trainer: Trainer): Trainer
+  wrap?(trainer: Trainer, time: VirtualTime): Trainer
+  /** Makes its computations take virtual time. @default only steps do */
+  timed?(graph: TrainingGraph, time: VirtualTime): TrainingGraph
+  kept?: CheckpointStore['kept']
+  reportStore?: ReportStore
 }
 
 export interface VirtualSwarm {
@@ -73,7 +83,7 @@ export async function trainVirtualSwarm(init: VirtualSwarmInit): Promise<Virtual
   const pools = new Map<PrivacyOptions | undefined, TrainerPool>()
   try {
     for (const privacy of new Set([undefined, ...Object.values(peers).map(member => member.privacy)])) {
-      const config = trainerConfig({ specification, partition: 0 }, { compute: { threads: 1 }, privacy })
+      const config = init.config ?? trainerConfig({ specification, partition: 0 }, { compute: { threads: 1 }, privacy })
       pools.set(privacy, await TrainerPool.open(config))
     }
     return await train(pools, init)
@@ -98,22 +108,23 @@ async function train(
   const recorded: Recorded[] = []
   const peers: { trainer: Trainer; transport: Transport; peer: Peer }[] = []
   for (const [partition, id] of ids.entries()) {
-    const { region, trains, lostAt, pauses, privacy, wrap } = init.peers[id]!
+    const { region, trains, lostAt, pauses, privacy, wrap, timed, kept, reportStore } = init.peers[id]!
     if (lostAt !== undefined) time.schedule(lostAt * 1000, () => network.kill(id))
     const { trainer } = await pools.get(privacy)!.trainer({
-      partition,
+      partition: init.config?.own.partition.index ?? partition,
       stream: id,
       trains,
       clock: time,
       secret: repeatable(stream.fork('secret').fork(id)),
-      adapt: graph => timedGraph(graph, time, compute.steps(id), new AbortController().signal),
+      adapt: graph => timed?.(graph, time) ?? timedGraph(graph, time, compute.steps(id), new AbortController().signal),
     })
     const transport = network.transport(id)
     const peer = createPeer(
       {
         transport,
-        trainer: wrap?.(trainer) ?? trainer,
-        checkpoints: { write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }) },
+        trainer: wrap?.(trainer, time) ?? trainer,
+        checkpoints: { write: async ({ step }) => ({ path: `${id}-${step}`, bytes: 1 }), kept },
+        reportStore,
         clock: time,
         random: stream.fork(id),
         pauseReason: pauses && pausing(time, ...pauses),

@@ -21,6 +21,7 @@ import { RestorePoints } from '../recovery/rollback/restore-points.ts'
 import { openHosting } from '../shards/open-hosting.ts'
 import { contributionOf } from '../sites/contribution.ts'
 import { CheckpointWriter } from '../training/recording/checkpoint-writer.ts'
+import { MeasuringBudget } from '../training/report/measuring-budget.ts'
 import { Scorecard } from '../training/report/scorecard.ts'
 import { Validation } from '../training/report/validation.ts'
 import { Checkpointing } from './checkpointing.ts'
@@ -85,11 +86,12 @@ export class LocalSite {
     )
     const { common, progress } = this
     this.runLength = new RunLength({ ...components, plan: progress.plan }, member, specification)
-    this.scorecard = new Scorecard({ ...components, ...progress }, member, init)
+    const budget = new MeasuringBudget({ ...components, plan: progress.plan }, specification)
+    this.scorecard = new Scorecard({ ...components, ...progress, budget }, member, init)
     this.keepers = new Keepers({ ...components, ...progress }, member, specification)
 
     const { scorecard, runLength } = this
-    const site = { ...watched, ...progress, common, scorecard, runLength }
+    const site = { ...watched, ...progress, common, scorecard, runLength, budget }
     this.validation = new Validation(
       {
         ...site,
@@ -121,6 +123,7 @@ export class LocalSite {
     this.recorder = new StepRecorder(site)
     this.services = combineServices([
       this.recorder,
+      budget,
       scorecard,
       this.validation,
       this.checkpointing,

@@ -48,7 +48,8 @@ export const EVALUATION_STEPS = { builtIn: 100, external: 1000 }
 
 const evaluation = z.strictObject({
   every: count(1_000_000_000).default(EVALUATION_STEPS.builtIn).register(keyDocumentation, {
-    description: 'Steps between two validations. At the default, a short run validates more often.',
+    description:
+      'Steps between two validations. The default adapts to the length of the run and to a tenth of its time.',
     unit: 'local steps',
   }),
   batches: count(10_000).default(8).register(keyDocumentation, {

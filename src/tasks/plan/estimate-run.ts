@@ -5,7 +5,7 @@ import type { TensorSpec } from '../../core/model/layout.ts'
 import { LINK_TIME, matrixOf, planSums, rankSetting } from '../../exchange/power-sgd/ranks.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/group-bounds.ts'
 import { lingerMs } from '../../peer/member/ending.ts'
-import { GENERATION, generationMs, scoredExamples } from '../../peer/training/report/report-budget.ts'
+import { GENERATION, generationMs, scoredExamples, spareShares } from '../../peer/training/report/measuring-budget.ts'
 import { SHORT_RUN } from '../../peer/training/report/validation.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'
 import { formatDuration } from '../format.ts'
@@ -113,14 +113,19 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
   const measuringMs = (most: number): number =>
     batchMs * Math.ceil(Math.min(most, validationExamples ?? batch * evaluation.batches) / batch)
   const curveMs = measuringMs(batch * evaluation.batches)
-  const reportMs = measuringMs(scoredExamples(run, tokensPerStep))
-  const extra = Math.min(1 / SHORT_RUN.share - 1, steps / SHORT_RUN.steps, (SHORT_RUN.time * computeMs) / curveMs)
-  const validations = Math.floor(
-    Math.max((steps - 1) / evaluation.every, evaluation.every === EVALUATION_STEPS.builtIn ? extra : 0),
+  const examples = Math.min(scoredExamples(run, tokensPerStep), validationExamples ?? batch * evaluation.batches)
+  const reportMs = measuringMs(examples)
+  const needs = { examples, waitMs: hasLongAnswers ? lingerMs({ specification: run }) : 0 }
+  const { afterScores, inTraining } = spareShares(run, needs, { steps: computeMs, validation: curveMs })
+  const regular = (steps - 1) / evaluation.every
+  const wanted = Math.max(regular, Math.min(1 / SHORT_RUN.share - 1, steps / SHORT_RUN.steps))
+  const isDefault = evaluation.every === EVALUATION_STEPS.builtIn
+  const afforded = isDefault ? Math.floor(Math.min(wanted, (inTraining * computeMs) / curveMs)) : 0
+  const validations = isDefault ? afforded : Math.floor(regular)
+  const answersMs = Math.min(
+    generationMs(computeMs, afterScores * computeMs - afforded * curveMs, needs.waitMs),
+    GENERATION.ofScoring * reportMs,
   )
-  const answersMs = hasLongAnswers
-    ? Math.min(generationMs(computeMs, lingerMs({ specification: run })), GENERATION.ofMeasuring * reportMs)
-    : 0
   const { sent, waitMs, endMs } = sums
     ? { sent: steps * sums.sent, waitMs: steps * sums.ms, endMs: 2 * curveMs }
     : traffic(run, { steps, computeMs, parameters, curveMs }, sites)

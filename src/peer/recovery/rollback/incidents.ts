@@ -158,7 +158,7 @@ export class Incidents implements SiteService {
 
   /** Called when the sites have scored a candidate for the best model. */
   onScored(scores: readonly SiteScore[]): void {
-    // If only this site scored it, its regular validations are the better evidence, since they are never skipped.
+    // If only this site scored it, its regular validations are the better evidence, since there are more of them.
     if (scores.every(({ peer }) => peer === this.#c.transport.id)) {
       this.#joint = undefined
       return

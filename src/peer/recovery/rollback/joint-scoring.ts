@@ -16,6 +16,7 @@ import type { Candidates } from '../../member/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
 import { isLeftOut } from '../../member/vitals.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
+import type { MeasuringBudget } from '../../training/report/measuring-budget.ts'
 import { type SiteScore, weightOf } from './best-model.ts'
 import {
   CANDIDATE_PROTOCOL,
@@ -56,6 +57,7 @@ interface ScoringComponents
   extends SwarmMemberComponents,
     Pick<RunProgress, 'plan' | 'roster' | 'history' | 'common' | 'disclosure'> {
   checkpoints: CheckpointStore
+  budget: MeasuringBudget
   candidates: Candidates
   member: SwarmMember
   /** Returns the site's validation loss before it trained. */
@@ -93,7 +95,7 @@ export class JointScoring {
     this.#c = components
     this.#run = run
     this.#budget = new ScoringBudget(
-      components.clock,
+      components,
       () => components.member.averaging.averager.counters.bytesSent,
       run.steps,
     )
@@ -232,10 +234,7 @@ export class JointScoring {
     const pauseMs = Math.max(this.#budget.pauseMs, ...[...answers.values()].map(answer => answer.pauseMs))
     this.#budget.onOthersPause(pauseMs)
     await poll.close({ scores: counts ? [...(this.sharesScore ? own : []), ...theirs] : undefined, pauseMs })
-    if (counts)
-      await this.#budget.spendTime(() =>
-        this.#c.onScored({ parameters, model, step, version, evaluation }, [...own, ...theirs]),
-      )
+    if (counts) await this.#c.onScored({ parameters, model, step, version, evaluation }, [...own, ...theirs])
     else this.#passed = 0
   }
 
@@ -263,10 +262,8 @@ export class JointScoring {
     // member about this site's data.
     if (common.isMasked && holds !== 'all') return
     const moving = progressClock(clock, () => channel.bytesReceived)
-    await this.#budget.spendTime(() =>
-      settledDeadline(moving, PATIENCE.ms, 'fetching a candidate', signal, inner =>
-        receiveCandidate({ channel, clock, layout: trainer.layout }, { values, model, holds }, inner),
-      ),
+    await settledDeadline(moving, PATIENCE.ms, 'fetching a candidate', signal, inner =>
+      receiveCandidate({ channel, clock, layout: trainer.layout }, { values, model, holds }, inner),
     )
     const evaluation = await this.#score(values)
     const own = this.#ownScore(evaluation)
@@ -278,12 +275,9 @@ export class JointScoring {
   }
 
   async #score(values: LongVector, captures = false): Promise<Evaluation | undefined> {
-    const { trainer, checkpoints, plan } = this.#c
+    const { trainer, checkpoints } = this.#c
     const init = { captures, whileHeld: await checkpoints.kept?.siteState?.prepareCandidate() }
-    return await this.#budget.spendTime(
-      () => trainer.score!(values, init, this.#trained.signal),
-      () => plan.computeMs,
-    )
+    return await this.#budget.spendTime(() => trainer.score!(values, init, this.#trained.signal))
   }
 
   /** Returns this site's score as a list of one, or an empty list if it has no finite validation loss. */

@@ -16,6 +16,7 @@ import type { ServiceStart, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 import { withLastCheckpointDeadline } from '../../training/recording/last-checkpoint.ts'
+import type { MeasuringBudget } from '../../training/report/measuring-budget.ts'
 import type { Scorecard } from '../../training/report/scorecard.ts'
 import type { Recovery } from '../recovery.ts'
 import { BestModel, jointLoss, type SiteScore, type Standing, weightOf } from './best-model.ts'
@@ -27,6 +28,7 @@ interface RestorePointsComponents
   extends SwarmMemberComponents,
     Pick<RunProgress, 'plan' | 'pace' | 'roster' | 'history' | 'common' | 'disclosure' | 'outcome'> {
   checkpoints: CheckpointStore
+  budget: MeasuringBudget
   candidates: Candidates
   incidents: Incidents
   member: SwarmMember

@@ -1,8 +1,6 @@
 import type { Clock } from '../../../core/time/clock.ts'
+import type { MeasuringBudget } from '../../training/report/measuring-budget.ts'
 import { MOST_PAUSE_MS } from './candidate-protocol.ts'
-
-/** Scoring candidates may take this share of a site's time, plus these milliseconds in advance. */
-const TIME = { share: 0.05, advanceMs: 10_000 }
 
 /** Sending candidates may take this share of the bytes that the site sends for averaging, plus `freeBytes` for each. */
 const TRAFFIC = { share: 0.1, freeBytes: 2 ** 20 }
@@ -12,9 +10,14 @@ const TRAFFIC = { share: 0.1, freeBytes: 2 ** 20 }
  */
 const SHORT_RUN = { steps: 100, trafficShare: 0.5 }
 
-/** Limits the time and traffic that a site spends on scoring candidates for the best model. */
+interface ScoringBudgetComponents {
+  clock: Pick<Clock, 'now'>
+  budget: Pick<MeasuringBudget, 'time' | 'charge' | 'candidatePauseMs'>
+}
+
+/** Limits the traffic that a site spends on candidates for the best model, and tells when all sites have time for one. */
 export class ScoringBudget {
-  readonly #clock: Clock
+  readonly #c: ScoringBudgetComponents
   readonly #averagedBytes: () => number
   readonly #trafficShare: number
   #readyAt = -Infinity
@@ -22,20 +25,20 @@ export class ScoringBudget {
   #usedBytes = 0
 
   /** @param steps the run's length, if it is given in steps */
-  constructor(clock: Clock, averagedBytes: () => number, steps: number = Infinity) {
+  constructor(components: ScoringBudgetComponents, averagedBytes: () => number, steps: number = Infinity) {
     this.#trafficShare = steps <= SHORT_RUN.steps ? SHORT_RUN.trafficShare : TRAFFIC.share
-    this.#clock = clock
+    this.#c = components
     this.#averagedBytes = averagedBytes
   }
 
   /** The milliseconds until this site has time for another candidate. */
   get pauseMs(): number {
-    return Math.max(0, this.#readyAt - this.#clock.now())
+    return Math.max(0, this.#readyAt - this.#c.clock.now())
   }
 
   /** Whether all sites, this one included, have time for another candidate. */
   get haveAllTime(): boolean {
-    return this.#clock.now() >= Math.max(this.#readyAt, this.#othersReadyAt)
+    return this.#c.clock.now() >= Math.max(this.#readyAt, this.#othersReadyAt)
   }
 
   /** The bytes that the next candidate may take, to all sites together. */
@@ -50,22 +53,22 @@ export class ScoringBudget {
   }
 
   /**
-   * Runs a task, and charges its time to the budget.
-   * @param otherMs returns a running total of time that is not the task's, such as that of the steps which it waits for
+   * Scores a candidate, and charges its time. The pause is fixed here, because it is a promise to the other sites: if
+   * this site then refused their candidate, they would have scored it in vain.
    */
-  async spendTime<T>(task: () => Promise<T>, otherMs: () => number = () => 0): Promise<T> {
-    const [began, before] = [this.#clock.now(), otherMs()]
+  async spendTime<T>(score: () => Promise<T>): Promise<T> {
+    const { budget, clock } = this.#c
+    const stop = budget.time()
     try {
-      return await task()
+      return await score()
     } finally {
-      const ms = Math.max(0, this.#clock.now() - began - (otherMs() - before))
-      const from = Math.max(this.#readyAt, began - TIME.advanceMs / TIME.share)
-      this.#readyAt = Math.min(from + ms / TIME.share, began + MOST_PAUSE_MS)
+      budget.charge('candidates', stop())
+      this.#readyAt = clock.now() + Math.min(budget.candidatePauseMs, MOST_PAUSE_MS)
     }
   }
 
   /** Notes the longest pause that any site has asked for before the next candidate. */
   onOthersPause(ms: number): void {
-    this.#othersReadyAt = this.#clock.now() + ms
+    this.#othersReadyAt = this.#c.clock.now() + ms
   }
 }

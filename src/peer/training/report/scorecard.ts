@@ -13,8 +13,7 @@ import { type FinishInit, lingerMs } from '../../member/ending.ts'
 import type { FinishedStep, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../member/swarm-member.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
-import { GENERATION, generationMs, scoredExamples } from './report-budget.ts'
-import type { TimedEvaluation } from './validation.ts'
+import { GENERATION, type MeasuringBudget, scoredExamples } from './measuring-budget.ts'
 
 /**
  * The shares of the run before which foreign labels, which this site's data never uses, mean nothing in answers. Early
@@ -39,7 +38,10 @@ export interface ScorecardComponents extends SwarmMemberComponents {
   reportStore?: ReportStore | undefined
 }
 
-type ScoredProgress = Pick<RunProgress, 'plan' | 'roster' | 'common' | 'comparison' | 'disclosure' | 'ownReport'>
+interface ScoredProgress
+  extends Pick<RunProgress, 'plan' | 'roster' | 'common' | 'comparison' | 'disclosure' | 'ownReport'> {
+  budget: MeasuringBudget
+}
 
 export interface ScorecardInit extends SwarmMemberInit, DisclosureInit, Pick<FinishInit, 'linger'> {}
 
@@ -65,7 +67,7 @@ export class Scorecard implements SiteService {
    * The adapter that `scores.before` was measured with. It generates answers at the end, when the run's time is known.
    */
   #start: Float32Array | undefined
-  #starting: TimedEvaluation | undefined
+  #starting: { evaluation: Evaluation; ms: number } | undefined
   #hasWarned = false
 
   constructor(components: ScorecardComponents & ScoredProgress, member: SwarmMember, init: ScorecardInit) {
@@ -111,8 +113,19 @@ export class Scorecard implements SiteService {
     else this.#c.ownReport.tell({ start: model })
   }
 
-  /** Settles the score of the starting model. Call it when the site holds the parameters that it trains from. */
+  /**
+   * Settles the score of the starting model, and sets time aside for the rest of the report. Call it when the site holds
+   * the parameters that it trains from.
+   */
   async measureBefore(signal: AbortSignal): Promise<void> {
+    const { budget, trainer } = this.#c
+    await this.#settleBefore(signal)
+    if (!this.#scoresAnswers) return
+    const waitMs = this.#init.alone ? Infinity : lingerMs(this.#init)
+    budget.reserve({ examples: this.#examples, waitMs: trainer.judgeAnswers ? waitMs : 0 })
+  }
+
+  async #settleBefore(signal: AbortSignal): Promise<void> {
     const { roster, plan } = this.#c
     const initial = this.#initial
     if (initial && roster.sites.some(({ report }) => report?.start === initial.model)) {
@@ -196,9 +209,9 @@ export class Scorecard implements SiteService {
    * The starting model's evaluation, if it can serve as the first validation. Asked again, a user's loop would answer
    * only after its first update.
    */
-  get first(): TimedEvaluation | undefined {
+  get first(): Evaluation | undefined {
     const isCurrent = this.#starting?.evaluation.step === this.#member.progress.step
-    return isCurrent && this.#c.trainer.description.evaluatesFirst ? this.#starting : undefined
+    return isCurrent && this.#c.trainer.description.evaluatesFirst ? this.#starting?.evaluation : undefined
   }
 
   /**
@@ -206,20 +219,20 @@ export class Scorecard implements SiteService {
    * one did. Before a final mean, a site also validates its own model.
    */
   endingMs(): number {
-    const { plan } = this.#c
     const {
       specification: { batch, evaluation },
       alone,
     } = this.#init
     const count = this.#scoresAnswers ? this.scores.before?.count : undefined
     const own = alone || this.#c.common.isReplicated ? 0 : Math.min(1, (batch * evaluation.batches) / (count ?? 1))
-    const allowed = this.#c.trainer.judgeAnswers ? generationMs(plan.computeMs / plan.done || 0, this.#waitMs) : 0
     const ms = this.#starting?.ms ?? 0
-    return (1 + own + Number(this.#hasExpert)) * ms + Math.min(allowed, GENERATION.ofMeasuring * ms)
+    return (1 + own + Number(this.#hasExpert)) * ms + Math.min(this.#c.budget.generationMs, GENERATION.ofScoring * ms)
   }
 
-  get #waitMs(): number {
-    return this.#init.alone ? Infinity : lingerMs(this.#init)
+  /** The most examples of a score. The final model gets those of the starting one, whichever session scored that. */
+  get #examples(): number {
+    const { tokensPerStep } = this.#c.trainer.description
+    return this.scores.before?.count || scoredExamples(this.#init.specification, tokensPerStep)
   }
 
   /** Returns an evaluation's foreign labels, if another site can have taught them to the model. */
@@ -260,18 +273,20 @@ export class Scorecard implements SiteService {
   }
 
   async #measure(which: 'starting' | 'final', signal: AbortSignal): Promise<Score | null> {
-    const { trainer, telemetry, clock } = this.#c
+    const { trainer, telemetry, clock, budget } = this.#c
     if (!trainer.evaluate || !this.#member.hasText || signal.aborted) return null
     const state = which === 'final' ? 'lingering' : 'connecting'
     if (this.#scoresAnswers) telemetry.record({ type: 'state', state, detail: `measuring the ${which} model` })
     try {
       if (which === 'starting' && trainer.judgeAnswers) this.#start = await this.#parameters()
       const began = clock.now()
-      const answers = scoredExamples(this.#init.specification, trainer.description.tokensPerStep)
-      const evaluation = await trainer.evaluate(signal, { answers })
+      const evaluation = await trainer.evaluate(signal, { answers: this.#examples })
       if (which === 'final') this.#checkLabels(evaluation)
       // A loop's `evaluate` may not work before its first step.
-      else if (Number.isFinite(evaluation.loss)) this.#starting = { evaluation, ms: clock.now() - began }
+      else if (Number.isFinite(evaluation.loss)) {
+        this.#starting = { evaluation, ms: clock.now() - began }
+        budget.onFirst(this.#starting.ms, this.#scoresAnswers ? evaluation.count : undefined)
+      }
       return this.#scoreOf(evaluation)
     } catch (error) {
       if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
@@ -283,8 +298,7 @@ export class Scorecard implements SiteService {
   async #measureWithoutExpert(signal: AbortSignal): Promise<Score['withoutExpert']> {
     const { trainer, telemetry } = this.#c
     if (!this.#hasExpert || signal.aborted) return undefined
-    const { tokensPerStep } = trainer.description
-    const answers = this.#scoresAnswers ? scoredExamples(this.#init.specification, tokensPerStep) : undefined
+    const answers = this.#scoresAnswers ? this.#examples : undefined
     const evaluation = await trainer.evaluate?.(signal, { answers, withoutExpert: true }).catch((error: unknown) => {
       if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
     })
@@ -307,7 +321,7 @@ export class Scorecard implements SiteService {
     const known = earlier.find(({ id }) => id === transport.id)?.after
     if (known?.generated && Math.abs(known.loss - this.scores.after!.loss) < 1e-4) return [known]
     const { specification } = this.#init
-    const ms = generationMs(this.#c.plan.computeMs, this.#waitMs)
+    const ms = this.#c.budget.generationMs
     if (ms === 0) return []
     telemetry.record({ type: 'state', state: 'lingering', detail: 'generating answers for the report' })
     return await trainer.judgeAnswers(this.#start ? [final, this.#start] : [final], { specification, ms, most }, signal)

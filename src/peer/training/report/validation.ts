@@ -7,24 +7,21 @@ import type { TrainingSteps } from '../../member/common-model.ts'
 import type { FinishedStep, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
 import type { SitePlan } from '../../sites/site-plan.ts'
+import type { MeasuringBudget } from './measuring-budget.ts'
 
-/** A short run validates after this share of it and these steps, as long as that takes at most this share of the time. */
-export const SHORT_RUN = { share: 0.1, steps: 5, time: 0.1 }
+/** A short run also validates after this share of it and these steps, as far as its budget allows. */
+export const SHORT_RUN = { share: 0.1, steps: 5 }
 
-/** A forward pass takes about this share of a training step. */
-const FORWARD = 0.5
+/** Why a validation is due during training: the user's settings demand it, or the budget pays for it. */
+type Occasion = 'demanded' | 'afforded'
 
-export interface TimedEvaluation {
-  evaluation: Evaluation
-  ms: number
-}
-
-interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'clock' | 'telemetry'> {
+interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'telemetry'> {
   member: Pick<SwarmMember, 'hasText' | 'progress'>
   plan: SitePlan
+  budget: MeasuringBudget
   common: Pick<TrainingSteps, 'nextRound'>
   /** Returns a result for the starting parameters, if there is one, which then replaces the first validation. */
-  first(): TimedEvaluation | undefined
+  first(): Evaluation | undefined
   /**
    * Called when a validation falls due during training. Returns its result, if the parameters are being measured
    * anyway.
@@ -38,13 +35,11 @@ interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | '
 export class Validation implements SiteService {
   readonly #c: ValidationComponents
   readonly #run: RunSpecification
-  readonly #flight = new SingleFlight((isDue?: boolean) => this.#evaluate(isDue))
+  readonly #flight = new SingleFlight((occasion?: Occasion) => this.#evaluate(occasion))
   #signal: AbortSignal | undefined
-  #known: TimedEvaluation | undefined
+  #known: Evaluation | undefined
   #loss: number | null = null
-  #last = { step: 0, done: 0, leastMs: Infinity }
-  /** When the first validation ended, and the milliseconds that validations have taken since. */
-  #spent: { since: number; ms: number } | undefined
+  #last: { step: number; done: number } | undefined
 
   constructor(components: ValidationComponents, run: RunSpecification) {
     this.#c = components
@@ -66,12 +61,12 @@ export class Validation implements SiteService {
   }
 
   onStep({ step }: Pick<FinishedStep, 'step'>): void {
-    if (!this.#waitsForAveragingRound(step) && this.#isDue(step)) this.#flight.start(true)
+    if (!this.#waitsForAveragingRound(step)) this.#validateIfDue(step)
   }
 
   /** Called after an averaging round. */
   onAveragingRound(step: number): void {
-    if (this.#waitsForAveragingRound(step) && this.#isDue(step)) this.#flight.start(true)
+    if (this.#waitsForAveragingRound(step)) this.#validateIfDue(step)
   }
 
   /** Validates the current parameters, and returns their loss; null if it cannot be measured. */
@@ -84,7 +79,7 @@ export class Validation implements SiteService {
   }
 
   /** Validates now, unless that is under way. @param known a result for the present parameters, which is then used instead */
-  #validate(signal: AbortSignal, known?: TimedEvaluation): void {
+  #validate(signal: AbortSignal, known?: Evaluation): void {
     this.#known = known
     this.#signal = signal
     this.#flight.start()
@@ -98,33 +93,41 @@ export class Validation implements SiteService {
     return this.#run.model.kind === 'external' && this.#c.common.nextRound(step - 1) === step
   }
 
-  #isDue(step: number): boolean {
-    const { plan, clock } = this.#c
-    const { every, batches } = this.#run.evaluation
-    const isDefault = every === EVALUATION_STEPS[this.#run.model.kind === 'external' ? 'external' : 'builtIn']
-    if (step === plan.steps && isDefault) return false // the ending validates anyway
-    if (step % every === 0) return true
-    if (!isDefault || !this.#spent || plan.done > 1 - SHORT_RUN.share / 2) return false
-    if (step - this.#last.step < SHORT_RUN.steps || plan.done - this.#last.done < 0.999 * SHORT_RUN.share) return false
-    // The first validation also compiles its graphs.
-    const mayBeInflated = this.#spent.ms === 0 && !plan.isOwnLoop
-    const ms = Math.min(this.#last.leastMs, mayBeInflated ? FORWARD * batches * plan.stepMs : Infinity)
-    return this.#spent.ms + ms <= SHORT_RUN.time * (clock.now() - this.#spent.since + ms)
+  #validateIfDue(step: number): void {
+    const occasion = this.#occasionAt(step)
+    if (occasion) this.#flight.start(occasion)
   }
 
-  async #evaluate(isDue = false): Promise<void> {
-    const { trainer, telemetry, clock, member, plan, onResult } = this.#c
+  #occasionAt(step: number): Occasion | undefined {
+    const { plan, budget } = this.#c
+    const { every, patience } = this.#run.evaluation
+    const isRegular = step % every === 0
+    if (every !== EVALUATION_STEPS[this.#run.model.kind === 'external' ? 'external' : 'builtIn'])
+      return isRegular ? 'demanded' : undefined
+    if (step === plan.steps) return undefined // the ending validates anyway
+    // Early stopping counts validations, so leaving some out would delay it.
+    if (isRegular && patience) return 'demanded'
+    return (isRegular || this.#lacksPoint(step)) && budget.affordsValidation(!isRegular) ? 'afforded' : undefined
+  }
+
+  /** Whether the curve of a short run could use another point. */
+  #lacksPoint(step: number): boolean {
+    const { done } = this.#c.plan
+    if (!this.#last || done > 1 - SHORT_RUN.share / 2) return false
+    return step - this.#last.step >= SHORT_RUN.steps && done - this.#last.done >= 0.999 * SHORT_RUN.share
+  }
+
+  async #evaluate(occasion?: Occasion): Promise<void> {
+    const { trainer, telemetry, member, plan, budget, onResult } = this.#c
     if (!member.hasText || !trainer.evaluate) return
     const at = { step: member.progress.step, done: plan.done }
-    // A validation may have to wait for a step, whose time is not counted as the validation's.
-    const otherMs = (): number => clock.now() - plan.computeMs
-    const began = otherMs()
+    const stop = budget.time()
     const known = this.#known
     this.#known = undefined
     this.#loss = null
     try {
-      const scored = isDue && this.#signal ? this.#c.onDue?.(this.#signal) : undefined
-      const evaluation = known?.evaluation ?? (scored && (await scored)) ?? (await trainer.evaluate(this.#signal))
+      const scored = occasion && this.#signal ? this.#c.onDue?.(this.#signal) : undefined
+      const evaluation = known ?? (scored && (await scored)) ?? (await trainer.evaluate(this.#signal))
       const { count: _, foreignLabels: __, ...recorded } = evaluation
       if (!Number.isFinite(evaluation.loss)) {
         const message = `Expected the validation loss of step ${evaluation.step} to be finite`
@@ -137,9 +140,9 @@ export class Validation implements SiteService {
       if (!this.#signal?.aborted || !isErrorCode(error, 'CANCELLED')) warn(telemetry, 'evaluation-failed', error)
       onResult(undefined)
     }
-    const ms = known?.ms ?? Math.max(0, otherMs() - began)
-    this.#last = { ...at, leastMs: Math.min(ms, this.#last.leastMs) }
-    if (this.#spent) this.#spent.ms += ms
-    else this.#spent = { since: clock.now(), ms: 0 }
+    const ms = stop()
+    if (occasion === 'afforded') budget.charge('validations', ms)
+    else if (!this.#last) budget.onFirst(ms)
+    this.#last = at
   }
 }

@@ -54,20 +54,15 @@ test('values that do not have the offered hash are refused', async t => {
   await t.throwsAsync(transfer(MODEL.with(0, 1)), { code: 'MESSAGE_INVALID' })
 })
 
-test('candidates get a twentieth of the time and a tenth of the traffic', async t => {
-  let [now, averaged] = [0, 1e9]
-  const budget = new ScoringBudget({ ...clock, now: () => now }, () => averaged)
-  const score = (ms: number) => budget.spendTime(async () => (now += ms))
-  await score(10_000)
-  t.true(budget.haveAllTime)
-  await score(60_000)
-  t.is(now + budget.pauseMs, 20 * 60_000)
+test('candidates get a tenth of the traffic', t => {
+  let averaged = 1e9
+  const budget = new ScoringBudget({ clock } as never, () => averaged)
   budget.spendBytes(1e8)
   averaged += 1e8
   t.is(budget.bytes, 2 ** 20 + 1e7)
 })
 
 test('a short run may spend more of its traffic on candidates', t => {
-  const earned = (steps?: number): number => new ScoringBudget(clock, () => 1000, steps).bytes - 2 ** 20
+  const earned = (steps?: number): number => new ScoringBudget({ clock } as never, () => 1000, steps).bytes - 2 ** 20
   t.deepEqual([earned(100), earned(101), earned()], [500, 100, 100])
 })

@@ -7,6 +7,7 @@ import { siteReport } from '../../../../../src/peer/member/site-report.ts'
 import { EarlyStopping } from '../../../../../src/peer/progress/early-end.ts'
 import { mergeReports, reportEvent } from '../../../../../src/peer/training/report/build-report.ts'
 import { KnownRows } from '../../../../../src/peer/training/report/known-rows.ts'
+import { MeasuringBudget } from '../../../../../src/peer/training/report/measuring-budget.ts'
 import { hashOfModel, type JudgeAnswers, Scorecard } from '../../../../../src/peer/training/report/scorecard.ts'
 import { Validation } from '../../../../../src/peer/training/report/validation.ts'
 import { parseEvent } from '../../../../../src/run/records/read-events.ts'
@@ -69,7 +70,7 @@ test('long answers get chrF and the share that ends, instead of an exact match n
   t.true(reportTable(report(site('a', long(0, 20, 1), long(30, 95, 1)))).titles.includes('exact match'))
 })
 
-test('generation gets a tenth of the time in steps, ends while the others wait, and is not lost by repeating a command', async t => {
+test('generation gets what is left of the tenth, ends while the others wait, and is not lost by repeating a command', async t => {
   const measure = async (computeMs: number, earlier?: ReportedSite) => {
     const parameters = Float32Array.of(1)
     const judgeAnswers: JudgeAnswers = async (adapters, { ms }) =>
@@ -82,33 +83,58 @@ test('generation gets a tenth of the time in steps, ends while the others wait, 
     }
     const reportStore = { report: earlier && { model: hashOfModel(Float32Array.of(2)), sites: [earlier] } }
     const progress = {
-      plan: { done: 0, computeMs },
+      plan: { done: 0, computeMs, stepMs: computeMs, stepsPerRun: 1 },
       ownReport: { told: {}, tell() {} },
       comparison: { concerns: new Map() },
     }
+    const [clock, specification] = [{ now: () => 0 }, parseSpecification('')]
+    const budget = new MeasuringBudget({ ...progress, trainer, clock } as never, specification)
     const card = new Scorecard(
       {
         ...progress,
         trainer,
         reportStore,
-        clock: { now: () => 0 },
+        clock,
+        budget,
         transport: { id: 'a' },
         telemetry: { record() {} },
       } as never,
       { progress: { step: 0 }, hasText: true } as never,
-      { specification: parseSpecification(''), linger: 60 },
+      { specification, linger: 60 },
     )
     const { signal } = new AbortController()
     await card.measureBefore(signal)
     parameters[0] = 2
+    budget.onStep()
+    budget.onFinished()
     await card.measureAfter(signal)
     return card.scores
   }
-  const scores = await measure(50_000)
+  const scores = await measure(45_000)
   t.like(scores, { before: { metrics: { chrF: 1 } }, after: { generated: 5000, metrics: { chrF: 2 } } })
   t.is((await measure(1e7)).after!.generated, 30_000)
   t.is((await measure(1000)).after!.generated, 0)
   t.deepEqual((await measure(0, site('a', null, scores.after))).after, scores.after)
+})
+
+test('a resumed run scores its final model on as many examples as its starting one', async t => {
+  const before = score(3, 0, 500)
+  const evaluate = async (_: unknown, { answers }: { answers: number }) => ({ loss: 1, count: answers, metrics: {} })
+  const card = new Scorecard(
+    {
+      trainer: { description: { scoresAnswers: true }, evaluate },
+      reportStore: { baseline: { before, curve: [] } },
+      plan: {},
+      clock: { now: () => 0 },
+      telemetry: { record() {} },
+      ownReport: { tell() {} },
+      comparison: { concerns: new Map() },
+    } as never,
+    { progress: { step: 100 }, hasText: true } as never,
+    { specification: parseSpecification('steps: 200'), resumed: {} } as never,
+  )
+  await card.measureAfter(new AbortController().signal)
+  t.is(card.scores.after?.count, 500)
 })
 
 test('only a perfect score is shown as 100%', t => {
@@ -173,22 +199,22 @@ for (const [cost, times] of [
 ] as const) {
   test(`a run of 99 steps validates ${times} times in between, if that costs ${cost} steps`, async t => {
     let [now, validations] = [0, 0]
-    const plan = { done: 0, computeMs: 0, isOwnLoop: true }
+    const plan = { done: 0, computeMs: 0, stepsPerRun: 99, isOwnLoop: true }
     const member = { hasText: true, progress: { step: 0 } }
     const evaluate = async () => {
       now += cost
       return { loss: 1 }
     }
     const ports = { trainer: { evaluate }, clock: { now: () => now }, telemetry: { record() {} } }
-    const validation = new Validation(
-      { ...ports, member, plan, onResult: () => validations++ } as never,
-      parseSpecification('steps: 99'),
-    )
+    const run = parseSpecification('steps: 99')
+    const budget = new MeasuringBudget({ ...ports, plan } as never, run)
+    const validation = new Validation({ ...ports, member, plan, budget, onResult: () => validations++ } as never, run)
     await validation.measure(new AbortController().signal)
     for (let step = 1; step <= 99; step++) {
       now++
       Object.assign(plan, { done: step / 99, computeMs: step })
       member.progress.step = step
+      budget.onStep()
       validation.onStep({ step })
       await validation.idle()
     }
