@@ -42,6 +42,7 @@ export const FORMAT_VERSIONS = {
   'text-kind': 1,
   ticket: 1,
   tokens: 1,
+  view: 1,
 } as const
 
 export type StoredFormat = keyof typeof FORMAT_VERSIONS

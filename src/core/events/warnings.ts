@@ -24,6 +24,7 @@ export type WarningReason =
   | 'partition-shared'
   | 'weights-ignored'
   | 'weights-differ'
+  | 'base-changed'
   | 'base-differs'
   | 'tensors-differ'
   | 'meanings-unchecked'

@@ -3,6 +3,7 @@ import type { ReadableFile } from '../../core/files/readable-file.ts'
 import { elements } from '../huggingface/safetensors.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
+import type { GgufPiece } from './gguf-view.ts'
 import { Cursor, type GgufValue, HeaderIncomplete, readValue } from './header-cursor.ts'
 
 /** The beginning of a GGUF file (github.com/ggml-org/ggml, docs/gguf.md): metadata, then where each tensor is. */
@@ -21,6 +22,8 @@ export interface GgufHeader {
 export interface GgufFile extends ReadableFile {
   /** A limit on the header's bytes, beyond which the file's content may be absent. @default unknown */
   headerBytes?: number
+  /** What a split model's file is merged from. */
+  pieces?: readonly GgufPiece[]
 }
 
 export interface GgufTensor {

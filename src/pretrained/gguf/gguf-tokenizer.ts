@@ -1,5 +1,4 @@
-import { open } from 'node:fs/promises'
-import { failedTo } from '../../core/files/storage.ts'
+import { withGgufFile } from './gguf-file.ts'
 import { readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
 
@@ -8,8 +7,7 @@ import { ggufTokens } from './gguf-tokens.ts'
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function ggufTokenizerJson(path: string): Promise<Uint8Array> {
-  await using file = await open(path, 'r').catch(failedTo('read the model', path))
-  const { metadata } = await readGgufHeader(file, path)
+  const { metadata } = await withGgufFile(path, file => readGgufHeader(file, path))
   const { tokenizer } = await ggufTokens(metadata, path)
   return Buffer.from(JSON.stringify(tokenizer.json()))
 }

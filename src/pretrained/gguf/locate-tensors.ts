@@ -7,13 +7,13 @@ import { architectureOf } from '../architectures/architectures.ts'
 import { createDescribed } from '../load-model.ts'
 import { tuningFormat } from '../tuning-format.ts'
 import { readStored } from './describe-gguf.ts'
-import { inShards, withGgufFile } from './gguf-file.ts'
+import { inFiles, withGgufFile } from './gguf-file.ts'
 import { requireTensors } from './gguf-weights.ts'
 import { describeGguf } from './open-gguf.ts'
 
 /**
  * Describes a base model and where its weights are, for a thread that reads them itself.
- * @param path a single GGUF file or an index of shards, as the model cache stores them
+ * @param path a single GGUF file, a view or an index of shards, as the model cache stores them
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function storedBase(path: string): Promise<StoredBase> {
@@ -54,5 +54,5 @@ async function locateGgufTensors(
     const { begin, format, shape } = tensors.get(stored.nameOf(name))!
     return [name, { format: format.name, shape, order: stored.orderOf(name), path, offset: begin }]
   })
-  return await inShards(path, Object.fromEntries(located))
+  return await inFiles(path, Object.fromEntries(located))
 }

@@ -3,7 +3,7 @@ import { expertMarkIn, type MayHoldExpert } from '../expert-mark.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { type DescribedModel, loadModel } from '../load-model.ts'
 import { describeGgufSource, readStored } from './describe-gguf.ts'
-import { inShards, withGgufFile } from './gguf-file.ts'
+import { inFiles, withGgufFile } from './gguf-file.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { readGgufTensors } from './gguf-weights.ts'
 import { unsplitPath } from './split-gguf.ts'
@@ -28,7 +28,7 @@ export async function describeGguf(path: string): Promise<DescribedModel> {
   })
   if (!described.outlined) return described
   const { outline, model } = described.outlined
-  return { ...described, outlined: { outline, model: { ...model, tensors: await inShards(path, model.tensors) } } }
+  return { ...described, outlined: { outline, model: { ...model, tensors: await inFiles(path, model.tensors) } } }
 }
 
 /**

@@ -1,7 +1,7 @@
 import { variationsOf } from '../../compute/models/llama-variations.ts'
 import { tensorOf } from '../../compute/models/model-memory.ts'
 import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from '../../compute/weights/block-formats.ts'
-import { StoredRows } from '../../compute/weights/row-order.ts'
+import { type RowOrder, StoredRows } from '../../compute/weights/row-order.ts'
 import { type GgufWeightFormat, tensorFormat } from '../../compute/weights/tensor-format.ts'
 import { ggufExpertMetadata } from '../expert-mark.ts'
 import type { LanguageModel } from '../language-model.ts'
@@ -23,8 +23,11 @@ export interface PlannedGguf {
   warnings: TokenMetadata['warnings']
 }
 
-interface PlannedTensor extends DescribedTensor {
+export interface PlannedTensor extends DescribedTensor {
+  /** The model's name for the tensor, unless it holds a setting. */
+  parameter?: string
   format: BlockFormat
+  order: RowOrder
   /** Yields the tensor's rows in order. Tensors may share one buffer, so finish one before reading the next. */
   pieces(): AsyncIterable<StoredRows> | Iterable<StoredRows>
 }
@@ -70,23 +73,11 @@ export function planLosslessGguf(model: LanguageModel): PlannedGguf {
 }
 
 /**
- * Plans the same file as `planLosslessGguf`, for a model that need not fit into memory. It reads all weights
- * beforehand, to find the format of each tensor.
+ * Plans the same file as `planLosslessGguf`, for a model that need not fit into memory.
+ * @param typeOf gives what `losslessFormat` would for each tensor
  */
-export async function planStreamedGguf(model: StreamedModel, signal: AbortSignal): Promise<PlannedGguf> {
-  const { BF16, F16, F32 } = formatNumbers
-  const read = tensorReader(model)
-  const isAll = async (name: string, test: (values: Float32Array) => boolean): Promise<boolean> => {
-    signal.throwIfAborted()
-    for await (const values of read(name)) if (!test(values)) return false
-    return true
-  }
-  const types = new Map<string, number>()
-  for (const { name } of model.memory.layout.tensors) {
-    if (await isAll(name, values => losslessFormat(values) === BF16)) types.set(name, BF16)
-    else if (await isAll(name, values => values.every(value => Math.f16round(value) === value))) types.set(name, F16)
-  }
-  return planned(model, ...losslessHeader(model), name => types.get(name) ?? F32)
+export function planStreamedGguf(model: StreamedModel, typeOf: TypeOf): PlannedGguf {
+  return planned(model, ...losslessHeader(model), typeOf)
 }
 
 function losslessHeader(model: Omit<LanguageModel, 'memory'>): [StoredArchitecture, StoredValues] {
@@ -119,8 +110,9 @@ function withHeader(metadata: StoredValues, tensors: readonly PlannedTensor[]): 
 function planVectors(vectors: Vectors): PlannedTensor[] {
   return Object.entries(vectors).map(([name, numbers]) => {
     const [values, shape, type] = [Float32Array.from(numbers), [numbers.length], formatNumbers.F32]
-    const rows = new StoredRows({ kind: 'same' }, shape, values)
-    return { name, shape, type, format: blockFormats[type]!, bytes: values.byteLength, pieces: () => [rows] }
+    const order = { kind: 'same' } as const
+    const rows = new StoredRows(order, shape, values)
+    return { name, shape, type, format: blockFormats[type]!, order, bytes: values.byteLength, pieces: () => [rows] }
   })
 }
 
@@ -136,9 +128,11 @@ function planTensors(model: AnyModel, stored: StoredModel, typeOf: TypeOf): Plan
     const format = blockFormats[type]!
     return {
       name,
+      parameter: slot.name,
       shape: own,
       type,
       format,
+      order,
       bytes: (length / format.values) * format.bytes,
       async *pieces() {
         for await (const values of read(slot.name))

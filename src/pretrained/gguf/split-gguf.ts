@@ -1,6 +1,6 @@
 import { joinedFile, type ReadableFile, type Segment } from '../../core/files/readable-file.ts'
 import { invalidModel } from '../invalid-model.ts'
-import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
+import { type GgufFile, type GgufHeader, readGgufHeader } from './gguf-header.ts'
 
 const SPLIT_NAME = /-\d{5}-of-(?!00000)(\d{5})\.gguf$/
 
@@ -20,7 +20,11 @@ export const unsplitPath = (path: string): string => path.replace(SPLIT_NAME, '.
 
 export const isSplit = (path: string): boolean => SPLIT_NAME.test(path)
 
+/** A segment that also names its file, so that a view can refer to it. */
+type Piece = Uint8Array | (Segment & { path: string; begin: number })
+
 interface Split {
+  path: string
   file: ReadableFile
   header: GgufHeader
 }
@@ -30,7 +34,7 @@ interface Split {
  * model has the same hash however it is split.
  * @throws MurmurError `CHECKPOINT_INVALID` if the files do not belong together
  */
-export async function mergedGguf(path: string, open: (path: string) => Promise<ReadableFile>): Promise<ReadableFile> {
+export async function mergedGguf(path: string, open: (path: string) => Promise<ReadableFile>): Promise<GgufFile> {
   if (!isSplit(path)) return await open(path)
   const paths = splitPaths(path)
   const splits: Split[] = []
@@ -40,35 +44,39 @@ export async function mergedGguf(path: string, open: (path: string) => Promise<R
     const expected = `${index + 1} of ${paths.length}`
     const found = `${Number(header.metadata.get('split.no') ?? 0) + 1} of ${Number(header.metadata.get('split.count')) || 1}`
     if (found !== expected) throw invalidModel(each, `its name says part ${expected}, but it is part ${found}`)
-    splits.push({ file, header })
+    splits.push({ path: each, file, header })
   }
   const names = splits.flatMap(({ header }) => [...header.tensors.keys()])
   const [expected, found] = [
     Number(splits[0]!.header.metadata.get('split.tensors.count') ?? names.length),
     new Set(names).size,
   ]
-  if (found === expected && found === names.length) return joinedFile(segmentsOf(splits, found))
+  if (found === expected && found === names.length) {
+    const pieces = piecesOf(splits, found)
+    return { ...joinedFile(pieces), pieces }
+  }
   throw invalidModel(
     path,
     `its parts come from different splits: expected ${expected} tensors, found ${found} and ${names.length - found} repeated`,
   )
 }
 
-function segmentsOf(splits: readonly Split[], tensorCount: number): Segment[] {
-  const { file: first, header } = splits[0]!
-  const padded = (segments: Segment[]): Segment[] => {
+function piecesOf(splits: readonly Split[], tensorCount: number): Piece[] {
+  const { path: firstPath, file: first, header } = splits[0]!
+  const padded = (segments: Piece[]): Piece[] => {
     const rest = lengthOf(segments) % header.alignment
     return [...segments, new Uint8Array(rest && header.alignment - rest)]
   }
   const values = [...header.encoded.metadata].flatMap(([key, bytes]) => (key.startsWith('split.') ? [] : [bytes]))
-  const head: Segment[] = [
-    { file: first, begin: 0, length: SIGNATURE },
+  const head: Piece[] = [
+    { path: firstPath, file: first, begin: 0, length: SIGNATURE },
     uint64(tensorCount),
     uint64(values.length),
     ...values,
   ]
-  const data: Segment[] = []
+  const data: Piece[] = []
   for (const {
+    path,
     file,
     header: { tensors, encoded, start, bytes },
   } of splits) {
@@ -76,7 +84,7 @@ function segmentsOf(splits: readonly Split[], tensorCount: number): Segment[] {
     // A tensor's entry ends with its offset.
     for (const [name, { begin }] of tensors)
       head.push(encoded.tensors.get(name)!.subarray(0, -8), uint64(begin + shift))
-    if (tensors.size > 0) data.push(...padded([{ file, begin: start, length: bytes - start }]))
+    if (tensors.size > 0) data.push(...padded([{ path, file, begin: start, length: bytes - start }]))
   }
   return [...padded(head), ...data]
 }

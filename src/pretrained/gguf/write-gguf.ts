@@ -1,12 +1,13 @@
-import { type FileHandle, open } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import type { BlockFormat } from '../../compute/weights/block-formats.ts'
 import type { StoredRows } from '../../compute/weights/row-order.ts'
 import { freeBytes, rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { failedTo } from '../../core/files/storage.ts'
+import { rescueLinked } from '../linked-models.ts'
 import type { StagedFiles } from '../staged-files.ts'
 import { padding } from './header-bytes.ts'
-import type { PlannedGguf } from './plan-gguf.ts'
+import type { PlannedGguf, PlannedTensor } from './plan-gguf.ts'
 
 /** The approximate number of values that are converted at a time. */
 const CHUNK = 1 << 20
@@ -21,16 +22,25 @@ export async function writeGguf(
   const write = async (temporary: string) => {
     await using file = await open(temporary, 'w')
     await file.writeFile(header)
-    for (const { pieces, format, bytes } of tensors) {
-      for await (const rows of pieces()) await writeRows(file, rows, format, signal)
-      await file.writeFile(padding(bytes))
+    for (const tensor of tensors) {
+      for await (const chunk of encodedTensor(tensor, signal)) await file.writeFile(chunk)
+      await file.writeFile(padding(tensor.bytes))
     }
     await file.sync()
   }
+  if (!staged) await rescueLinked(path)
   await (staged ? staged.write(path, write) : replaceFile(path, write)).catch(failedTo('write', path))
 }
 
-async function writeRows(file: FileHandle, rows: StoredRows, format: BlockFormat, signal: AbortSignal): Promise<void> {
+/** Yields a tensor's bytes in chunks, each of which is overwritten by the next. */
+export async function* encodedTensor(
+  { pieces, format }: PlannedTensor,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  for await (const rows of pieces()) yield* encodedRows(rows, format, signal)
+}
+
+function* encodedRows(rows: StoredRows, format: BlockFormat, signal: AbortSignal): Generator<Uint8Array> {
   const atOnce = Math.min(rows.rows, Math.ceil(CHUNK / rows.columns))
   const values = new Float32Array(atOnce * rows.columns)
   const blocks = new Uint8Array((values.length / format.values) * format.bytes)
@@ -40,7 +50,7 @@ async function writeRows(file: FileHandle, rows: StoredRows, format: BlockFormat
     const some = values.subarray(0, count * rows.columns)
     rows.get(first, some)
     format.encode!(some, new DataView(blocks.buffer))
-    await file.writeFile(blocks.subarray(0, (some.length / format.values) * format.bytes))
+    yield blocks.subarray(0, (some.length / format.values) * format.bytes)
   }
   for (const buffer of [blocks, rawBytes(values)]) freeBytes(buffer)
 }

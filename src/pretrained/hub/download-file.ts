@@ -1,4 +1,5 @@
 import { rm } from 'node:fs/promises'
+import { startSha256 } from '../../core/bytes/sha256.ts'
 import { madeOnce } from '../../core/files/made-once.ts'
 import { PartialFile } from '../../core/files/partial-file.ts'
 import { renameFile } from '../../core/files/replace-file.ts'
@@ -51,22 +52,26 @@ export async function downloadFile(download: Download, file: HubFile): Promise<v
  */
 async function fetchVerified(download: Download, file: HubFile, partial: string): Promise<void> {
   for (let attempt = 0; attempt < 2; attempt++) {
-    await fetchRest(download, file, partial)
-    if (await matchesHash(partial, file.hash!, download.signal)) return
+    const received = await fetchRest(download, file, partial)
+    if (received === file.hash || (await matchesHash(partial, file.hash!, download.signal))) return
     await rm(partial)
   }
   throw download.repository.failure(`${file.path} does not match its checksum`)
 }
 
-async function fetchRest(download: Download, file: HubFile, partial: string): Promise<void> {
+/** @returns the file's SHA-256 if all of it came in this attempt, so that it need not be read again */
+async function fetchRest(download: Download, file: HubFile, partial: string): Promise<string | undefined> {
   const { repository, signal, onProgress } = download
   const task = `downloading ${repository.name.repository}: ${file.path}`
   repository.requireFetchable(file)
   await using into = await PartialFile.open(partial)
   await into.requireRoom(file.bytes, 'HF_HUB_CACHE')
+  const hash = into.length === 0 ? startSha256() : undefined
   for await (const chunk of repository.read(file, into.length, file.bytes, signal)) {
+    hash?.update(chunk)
     await into.append(chunk)
     onProgress?.({ task, bytes: { done: into.length, total: file.bytes } })
   }
   await into.sync()
+  return hash?.hex()
 }

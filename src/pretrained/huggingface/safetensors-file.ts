@@ -25,7 +25,12 @@ export async function readHeader(file: ReadableFile, path: string): Promise<Read
 }
 
 /** Fills `bytes` from a position of the file. @throws MurmurError `CHECKPOINT_INVALID` when it ends before */
-export async function readAll(file: ReadableFile, bytes: Uint8Array, position: number, path: string): Promise<void> {
+export async function readAll(
+  file: Pick<ReadableFile, 'read'>,
+  bytes: Uint8Array,
+  position: number,
+  path: string,
+): Promise<void> {
   for (let read = 0; read < bytes.length; ) {
     const { bytesRead } = await file.read(bytes, read, bytes.length - read, position + read)
     if (bytesRead === 0)

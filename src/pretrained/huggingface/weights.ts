@@ -9,6 +9,7 @@ import { isGain } from '../architectures/architecture.ts'
 import { architectureOf } from '../architectures/architectures.ts'
 import { differingSettings } from '../architectures/compare-settings.ts'
 import { type DescribedModel, describeModel, fittingSettings, madeWith } from './described-model.ts'
+import { notFinite } from './finite-values.ts'
 import { elements, invalidCheckpoint, type TensorDtype } from './safetensors.ts'
 import { readAll } from './safetensors-file.ts'
 import { type FiledTensor, findTensors, withFile } from './weight-files.ts'
@@ -89,6 +90,21 @@ export class Weights {
   }
 
   /**
+   * Returns where the files hold a model's tensors, by name. It lacks those whose values `read` changes.
+   * @throws MurmurError `CHECKPOINT_INVALID` naming the first tensor that does not fit
+   */
+  locate(whole: ParameterLayout): ReadonlyMap<string, FiledTensor> {
+    this.#requireFitting(whole)
+    return new Map([...this.#tensors].filter(([name]) => !(this.model?.gainOffset && isGain(name))))
+  }
+
+  /** Returns the name of the embedding, if the model ties its head to it and the files hold a head nonetheless. */
+  repeatedEmbedding(whole: ParameterLayout): string | undefined {
+    const isRepeated = this.#tensors.has(HEAD) && !whole.tensors.some(({ name }) => name === HEAD)
+    return isRepeated ? this.model?.embedding : undefined
+  }
+
+  /**
    * Checks that the settings which no shape shows, such as the number of heads, match those of a model.
    * @throws MurmurError `CHECKPOINT_INVALID`
    */
@@ -117,7 +133,8 @@ export class Weights {
     if (strange !== undefined) throw this.#misfit(`the model has no tensor ${strange}`)
   }
 
-  async #readTensor({ file, name, dtype, begin }: FiledTensor, into: Float32Array, skip: number) {
+  async #readTensor(tensor: FiledTensor, into: Float32Array, skip: number) {
+    const { file, name, dtype, begin } = tensor
     const converter = converters[dtype]
     if (!converter) {
       const known = Object.keys(converters).join(', ')
@@ -130,7 +147,7 @@ export class Weights {
         const encoded = bytes.subarray(0, values.length * converter.bytes)
         await readAll(handle, encoded, begin + (skip + done) * converter.bytes, file)
         converter.convert(bytes, values)
-        if (!allFinite(values)) throw invalidCheckpoint(file, `tensor ${name} has values that are not finite`)
+        if (!allFinite(values)) throw notFinite(tensor)
       }
     })
     freeBytes(bytes)
@@ -139,8 +156,9 @@ export class Weights {
   /** Refuses a head that differs from the embedding, if the model ties the two. It would be lost silently. */
   async #requireTied(layout: ParameterLayout, parameters: Float32Array, whole: ParameterLayout, skip: number) {
     const head = this.#tensors.get(HEAD)
-    const embedding = layout.tensors.find(({ name }) => name === this.model?.embedding)
-    if (!head || !embedding || whole.tensors.some(({ name }) => name === HEAD)) return
+    const repeated = this.repeatedEmbedding(whole)
+    const embedding = layout.tensors.find(({ name }) => name === repeated)
+    if (!head || !embedding) return
     const values = new Float32Array(embedding.length)
     const isAsLarge = elements(head.shape) === elements(this.#tensors.get(embedding.name)!.shape)
     if (isAsLarge) await this.#readTensor(head, values, skip)

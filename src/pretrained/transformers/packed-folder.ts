@@ -5,6 +5,7 @@ import { readRange } from '../../compute/weights/read-stored.ts'
 import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { GgufHeader } from '../gguf/gguf-header.ts'
+import type { GgufPiece } from '../gguf/gguf-view.ts'
 import { encodeGgufHeader, type StoredValues } from '../gguf/header-bytes.ts'
 import { withPlainNumbers } from '../huggingface/config-floats.ts'
 import { elementBytes, elements, type TensorDtype } from '../huggingface/safetensors.ts'
@@ -50,8 +51,8 @@ export function* storedChunks(tensor: StoredTensor): Generator<Uint8Array> {
   }
 }
 
-/** Yields the packed file's bytes. They depend neither on the folder's name nor on how its weights are sharded. */
-export function* packFolder(described: DescribedModel, tokenizer: StoredValues): Generator<Uint8Array> {
+/** Returns the pieces of the packed file. Its bytes depend neither on the folder's name nor on how its weights are sharded. */
+export function packFolder(described: DescribedModel, tokenizer: StoredValues): GgufPiece[] {
   const { outline, model } = described.outlined!
   // Stored runs pin the hash of a file without tags.
   const { _name_or_path, transformers_version, ...config } = outline.needsFloats
@@ -64,8 +65,8 @@ export function* packFolder(described: DescribedModel, tokenizer: StoredValues):
     [MANIFEST]: { type: 'string', value: JSON.stringify({ config, outline, tensors }) },
     ...tokenizer,
   }
-  yield encodeGgufHeader(metadata, [])
-  for (const [, tensor] of sorted) yield* storedChunks(tensor)
+  const ranges = sorted.map(([, tensor]) => ({ path: tensor.path, begin: tensor.offset, length: bytesOf(tensor) }))
+  return [encodeGgufHeader(metadata, []), ...ranges]
 }
 
 /**

@@ -1,7 +1,11 @@
+import { readFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { baseStages } from '../../compute/models/stages.ts'
 import { sha256Of } from '../../core/bytes/sha256.ts'
+import { saveFile } from '../../core/files/replace-file.ts'
+import { makeDirectory } from '../../core/files/storage.ts'
 import { indexGguf } from '../../pretrained/gguf/gguf-file.ts'
-import { shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
+import { type GgufShard, parseIndex, shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import type { BaseFile } from '../specification/model-file-settings.ts'
@@ -23,8 +27,30 @@ export async function withIndex(
   if (stages === undefined) return base
   const path = await cachedModelPath(base, cache)
   await stageShards(path, stages, stageBlocks)
-  const { content } = await indexGguf(path, signal)
+  const { content } = await indexOf(path, base.sha256, cache, signal)
   return { ...base, index: { sha256: sha256Of(content), bytes: content.length } }
+}
+
+/**
+ * Returns what `indexGguf` does. The result follows from the model's hash, so the model is read for it only once.
+ * @param path where this machine has the whole model with that hash
+ */
+export async function indexOf(
+  path: string,
+  sha256: string,
+  cache: ModelCache,
+  signal: AbortSignal,
+): Promise<{ shards: GgufShard[]; content: Uint8Array }> {
+  const note = cache.notePath('indexes', sha256)
+  // The note begins with a hash of its index. One that is unreadable or damaged is made again.
+  const noted = await readFile(note, 'utf8').catch(() => '')
+  const text = noted.slice(64)
+  if (noted.startsWith(sha256Of(text))) return { shards: parseIndex(text, note), content: Buffer.from(text) }
+  const index = await indexGguf(path, signal)
+  await makeDirectory(dirname(note))
+    .then(() => saveFile(note, Buffer.concat([Buffer.from(sha256Of(index.content)), index.content])))
+    .catch(() => {}) // a read-only cache is still of use
+  return index
 }
 
 /** Returns the names of the shards that each stage needs. */

@@ -8,6 +8,7 @@ import { parseHubName } from '../../pretrained/hub/hub-name.ts'
 import type { DescribedModel } from '../../pretrained/load-model.ts'
 import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
 import { ModelCache } from './model-cache.ts'
+import { requireUnlinked } from './model-sources.ts'
 
 /**
  * Returns the path at which this machine has a model that a run names: in its cache, or where the run found it.
@@ -18,6 +19,7 @@ export async function cachedModelPath(model: BaseFile, cache = new ModelCache())
   const path = resolve(file)
   const found = (await cache.find(model)) ?? ((await isSame(path, model)) ? path : undefined)
   if (found) return found
+  await requireUnlinked(cache, model)
   const remedy =
     file.endsWith('.gguf') && !parseHubName(file)?.file ? `put it at ${path}` : 'start a run with it on this machine'
   const otherwise = model.index
@@ -35,7 +37,7 @@ export async function cachedModelPath(model: BaseFile, cache = new ModelCache())
  * @throws MurmurError see `cachedModelPath` and `describeGguf`
  */
 export async function describeBase(base: BaseFile, cache = new ModelCache()): Promise<DescribedModel> {
-  const index = base.index && !(await cache.has(base)) && (await cache.indexes.find(base.index))
+  const index = base.index && !(await cache.find(base)) && (await cache.indexes.find(base.index))
   return await describeGguf(index || (await cachedModelPath(base, cache)))
 }
 

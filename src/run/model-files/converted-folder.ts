@@ -1,27 +1,26 @@
 import { readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { basename } from 'node:path'
 import { isErrorCode, usage } from '../../core/errors.ts'
 import { madeOnce } from '../../core/files/made-once.ts'
 import { storageError } from '../../core/files/storage.ts'
+import { collectGarbage } from '../../core/machine/collect-garbage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { fingerprint } from '../../pretrained/fingerprint.ts'
-import { folderToGguf } from '../../pretrained/gguf/folder-to-gguf.ts'
-import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
-import {
-  FOLDER_READER,
-  type FolderReader,
-  folderName,
-  isModelFolder,
-} from '../../pretrained/huggingface/model-folder.ts'
+import { folderPieces } from '../../pretrained/gguf/folder-to-gguf.ts'
+import { hashGguf, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
+import type { GgufPiece } from '../../pretrained/gguf/gguf-view.ts'
+import { type WrittenPieces, writePieces } from '../../pretrained/gguf/write-pieces.ts'
+import { FOLDER_READER, folderName, isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { FIRST_READER } from '../migrations/model-folder.ts'
 import { type FileContent, ModelCache } from './model-cache.ts'
 
 /**
  * Stores a transformers folder as a lossless GGUF file in the cache, so that hashing, transfer and adapters know one
- * kind of file. It is converted again only if one of its files has changed.
+ * kind of file. A large one is only a view of the folder's files. It is converted again only if one of its files has changed.
  * @param pinned the hashes that stored runs name. A conversion that gives one of them is preferred.
- * @throws MurmurError see `folderToGguf` and `madeOnce`
+ * @throws MurmurError see `folderPieces` and `madeOnce`
  */
 export async function convertedFolder(
   folder: string,
@@ -29,8 +28,11 @@ export async function convertedFolder(
   init: FetchInit,
   pinned: readonly string[] = [],
 ): Promise<FileContent> {
-  const files = await fingerprint(folder)
-  const [current, first] = [FOLDER_READER, FIRST_READER].map(reader => conversion(folder, files, reader, cache, init))
+  const task = `converting ${folderName(folder)} to GGUF, once`
+  const [current, first] = [FOLDER_READER, FIRST_READER].map(reader => {
+    const pieces = (): Promise<GgufPiece[]> => folderPieces(folder, init.signal, reader)
+    return conversion({ path: folder, task, cacheKey: reader.cacheKey, pieces }, cache, init)
+  })
   if (pinned.length === 0) return await current!.make()
   const failure = (error: unknown): undefined => {
     if (!isErrorCode(error, 'CHECKPOINT_INVALID') && !isErrorCode(error, 'TOKENIZER_INVALID')) throw error
@@ -43,39 +45,66 @@ export async function convertedFolder(
 }
 
 /**
- * Returns functions that find and make one conversion of a folder.
- * @param files the folder's fingerprint
+ * Stores the files of a split GGUF model in the cache, as the one that they were cut from.
+ * @throws MurmurError see `withGgufFile` and `madeOnce`
  */
+export async function mergedSplits(path: string, cache: ModelCache, init: FetchInit): Promise<FileContent> {
+  const pieces = (): Promise<readonly GgufPiece[]> => withGgufFile(path, async file => file.pieces!)
+  const task = `reading ${basename(path)} and its other parts, once`
+  return await conversion({ path, task, cacheKey: files => ({ splits: files }), pieces }, cache, init).make()
+}
+
+interface Convertible {
+  path: string
+  /** What the user is told while it is converted. */
+  task: string
+  /** Returns the key under which the result for a fingerprint of the files is noted. */
+  cacheKey(files: unknown): unknown
+  pieces(): Promise<readonly GgufPiece[]>
+}
+
+/** Returns functions that find and make one conversion of a model's files. */
 function conversion(
-  folder: string,
-  files: unknown,
-  reader: FolderReader,
+  { path, task, cacheKey, pieces }: Convertible,
   cache: ModelCache,
-  { signal, onProgress }: FetchInit,
+  init: FetchInit,
 ): { find(): Promise<FileContent | undefined>; make(): Promise<FileContent> } {
-  const note = cache.notePath('conversions', reader.cacheKey(files))
-  const report = () => onProgress?.({ task: `converting ${folderName(folder)} to GGUF, once` })
+  const { signal, onProgress } = init
+  // A hard link changes a file's fingerprint, so the note moves when a view is made.
+  const currentNote = async (): Promise<string> => cache.notePath('conversions', cacheKey(await fingerprint(path)))
+  const report = () => onProgress?.({ task })
   const find = async () => {
+    const note = await currentNote()
     // Without a readable note, the folder is converted again.
     const text = checkTag('conversion', note, await readFile(note, 'utf8').catch(() => ''))
     const [, sha256, bytes] = /^([0-9a-f]{64}) (\d+)\n$/.exec(text) ?? []
     const content = sha256 === undefined ? undefined : { sha256, bytes: Number(bytes) }
     return content && (await cache.find(content, signal)) ? content : undefined
   }
-  const make = async () => {
+  const write = async (file: string): Promise<WrittenPieces> =>
+    await writePieces(file, await pieces(), cache.leastLinked, signal)
+  const convert = async (note: string): Promise<FileContent> => {
     report()
     const file = `${note}.gguf`
     try {
-      await folderToGguf(folder, file, signal, reader)
-      const content = await cache.adopt(file, signal)
-      await writeFile(note, `${content.sha256} ${content.bytes}\n`)
-      return content
+      const written = await write(file)
+      collectGarbage() // or the buffers would count against the memory of the training that follows
+      const isUnchanged = (await currentNote()) === note
+      await cache.adopt(written, init)
+      const { sha256, bytes } = written
+      if (isUnchanged) await writeFile(await currentNote(), `${sha256} ${bytes}\n`)
+      return { sha256, bytes }
     } catch (error) {
-      await rm(file, { force: true })
       throw storageError('write the model', file, error)
+    } finally {
+      await rm(file, { force: true })
     }
   }
-  return { find, make: () => madeOnce(systemClock, { path: note, find, make, onWaiting: report }, signal) }
+  const make = async (): Promise<FileContent> => {
+    const note = await currentNote()
+    return await madeOnce(systemClock, { path: note, find, make: () => convert(note), onWaiting: report }, signal)
+  }
+  return { find, make }
 }
 
 /**

@@ -32,12 +32,13 @@ const roundHint = (path: string): string =>
 async function restoreBase(directory: string, init: FetchInit): Promise<void> {
   const { base } = await readSources(directory)
   const cache = new ModelCache()
-  if (!base || (await cache.has(base))) return
+  if (!base || (await cache.find(base, init.signal))) return
   const { cacheModel } = await import('./identify-models.ts')
   await cacheModel(base, cache, init).catch((error: unknown) => {
     if (!(error instanceof MurmurError) || init.signal.aborted) throw error
     // Not every command needs the base, and `cachedModelPath` has another place to look.
-    init.onWarning?.(`Could not restore the run's base: ${error.message}`)
+    // It also reports a source that has changed under the cache's links.
+    if (error.details.source === undefined) init.onWarning?.(`Could not restore the run's base: ${error.message}`)
   })
 }
 

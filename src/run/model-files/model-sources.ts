@@ -1,6 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
+import { MurmurError } from '../../core/errors.ts'
 import { makeDirectory, storageError } from '../../core/files/storage.ts'
 import { readOptional, writeStored } from '../../core/files/stored-json.ts'
 import { checkTag } from '../../core/stored-formats.ts'
@@ -54,6 +55,23 @@ export async function storeSources(
  */
 export async function readSources(directory: string): Promise<ModelSources> {
   return (await readOptional('model-sources', join(directory, FILE), sourcesSchema)) ?? {}
+}
+
+/**
+ * Names the cause if the cache cannot find a model because it had only links to the user's files.
+ * @param tried the source that was just tried in vain. Any other than the linked one has an error of its own.
+ * @throws MurmurError `MODEL_MISSING`
+ */
+export async function requireUnlinked(cache: ModelCache, model: ModelFile, tried?: string): Promise<void> {
+  const { file, sha256, bytes } = model
+  if (sha256 === '' || !(await cache.isLinked(model))) return
+  const source = (await notedSource(cache, model)) || file
+  if (tried !== undefined && tried !== source && tried !== file) return
+  throw new MurmurError({
+    code: 'MODEL_MISSING',
+    message: `The model ${source} has been changed or removed since the run began, and the cache only links to it: put the original back, or join the run, which fetches it`,
+    details: { file, sha256, bytes, source },
+  })
 }
 
 const noteOf = (cache: ModelCache, { file, sha256 }: ModelFile): string => cache.notePath('sources', [file, sha256])

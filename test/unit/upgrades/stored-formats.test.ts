@@ -13,6 +13,7 @@ import { readEnrolment } from '../../../src/peer/rounds/enrolment.ts'
 import { readService } from '../../../src/peer/rounds/in-service.ts'
 import { readSiteOptions } from '../../../src/peer/rounds/site-options.ts'
 import { readTerms } from '../../../src/peer/rounds/terms.ts'
+import { readView } from '../../../src/pretrained/gguf/gguf-view.ts'
 import { readFamily } from '../../../src/pretrained/variants/family-file.ts'
 import { readTextKind } from '../../../src/pretrained/variants/text-kind-file.ts'
 import { parseInvitation } from '../../../src/run/access/invitation.ts'
@@ -210,6 +211,7 @@ const cases: Record<StoredFormat, Case> = {
       return file?.length
     },
   },
+  view: { fixture: 'formats/base.gguf-view', newer: json, read: readView },
 }
 
 async function copyOf(t: ExecutionContext, format: StoredFormat): Promise<{ path: string; paths: RunPaths }> {

@@ -20,6 +20,7 @@ import type { ExternalTrainer } from '../../external/external-trainer.ts'
 import { openExternal, serveAdapterList } from '../../external/open-external.ts'
 import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 import { openRunModels } from '../../transfer/models/run-models.ts'
+import { watchBase } from '../../transfer/models/watch-base.ts'
 import { takePartition } from '../joining/take-partition.ts'
 import { restoreExpert } from './first-expert.ts'
 import { loadWeights, resume } from './first-state.ts'
@@ -101,6 +102,8 @@ export async function startBuiltIn(
     earlierPrivacy: init.privacy && (await spentInEarlierRounds(directory.paths)),
     models: await openRunModels({ ...places, part: peer.part }, specification, signal),
   }
+  const base = role.models?.base
+  if (base && 'tensors' in base) resources.use(watchBase(base, telemetry))
   const experts = await ownExperts(role, init, signal)
   const config = trainerConfig({ ...role, experts }, init)
   const trainer = await openTrainer(config, telemetry, signal)

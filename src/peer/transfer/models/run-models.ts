@@ -73,7 +73,8 @@ export async function openRunModels(
     if (!index || stages === undefined || part === undefined) return await supply.obtain(file, cache)
     shared.delete(file.sha256)
     const whole = await cache.find(file, signal)
-    if (whole && isCutting) for (const served of await servedShards(whole, signal)) shared.set(...served)
+    if (whole && isCutting)
+      for (const served of await servedShards(whole, file.sha256, cache, signal)) shared.set(...served)
     isCutting = false
     return whole ?? (await obtainStage(supply, { ...file, index }, { stage: part, stages, stageBlocks }))
   })

@@ -1,9 +1,12 @@
-import { open } from 'node:fs/promises'
 import type { ReadableFile } from '../../../core/files/readable-file.ts'
+import { withGgufFile } from '../../../pretrained/gguf/gguf-file.ts'
+import { isView } from '../../../pretrained/gguf/gguf-view.ts'
 import { readAll } from '../../../pretrained/huggingface/safetensors-file.ts'
+import { withFile } from '../../../pretrained/huggingface/weight-files.ts'
+import { PIECE } from './model-protocol.ts'
 import type { ServedFile } from './serve-models.ts'
 
-/** The number of bytes read at a time. */
+/** The number of bytes sent at a time. */
 const CHUNK = 256 * 1024
 
 type Select = (file: ReadableFile) => ReadableFile
@@ -15,14 +18,18 @@ type Select = (file: ReadableFile) => ReadableFile
 export const servedFile = (path: string, bytes: number, select: Select = file => file): ServedFile => ({
   bytes,
   async *read(begin, end) {
-    for (let at = begin; at < end; at += CHUNK) yield await readChunk(path, select, at, Math.min(CHUNK, end - at))
+    for (let at = begin; at < end; at += PIECE) {
+      const piece = await readPiece(path, select, at, Math.min(PIECE, end - at))
+      for (let sent = 0; sent < piece.length; sent += CHUNK) yield piece.subarray(sent, sent + CHUNK)
+    }
   },
 })
 
-/** Opens the file for one chunk only, so that a transfer that breaks off leaves nothing open. */
-async function readChunk(path: string, select: Select, position: number, length: number): Promise<Uint8Array> {
-  await using file = await open(path, 'r')
-  const chunk = new Uint8Array(length)
-  await readAll(select(file), chunk, position, path)
-  return chunk
+/** Opens the file for one piece only, so that a transfer that breaks off leaves nothing open. */
+async function readPiece(path: string, select: Select, position: number, length: number): Promise<Uint8Array> {
+  const piece = new Uint8Array(length)
+  const read = (file: ReadableFile): Promise<void> => readAll(select(file), piece, position, path)
+  if (isView(path)) await withGgufFile(path, read)
+  else await withFile(path, read)
+  return piece
 }

@@ -1,8 +1,8 @@
 import { sha256Of } from '../../../core/bytes/sha256.ts'
-import { indexGguf, readIndex, shardPath } from '../../../pretrained/gguf/gguf-file.ts'
+import { readIndex, shardPath } from '../../../pretrained/gguf/gguf-file.ts'
 import { type GgufShard, HEADER_SHARD, shardBytes, shardIn } from '../../../pretrained/gguf/gguf-shards.ts'
 import { invalidModel } from '../../../pretrained/invalid-model.ts'
-import { stageShards } from '../../../run/model-files/base-index.ts'
+import { indexOf, stageShards } from '../../../run/model-files/base-index.ts'
 import type { FileContent, ModelCache } from '../../../run/model-files/model-cache.ts'
 import type { BaseFile, ModelFile } from '../../../run/specification/model-file-settings.ts'
 import type { OnProgress } from '../fetch-progress.ts'
@@ -13,8 +13,13 @@ import { servedFile } from './served-file.ts'
 // pins an index, and the index every shard, so each travels and is verified like a model file of its own.
 
 /** Returns the index and the shards of a whole file, by their hashes. */
-export async function servedShards(path: string, signal: AbortSignal): Promise<Map<string, ServedFile>> {
-  const { shards, content } = await indexGguf(path, signal)
+export async function servedShards(
+  path: string,
+  sha256: string,
+  cache: ModelCache,
+  signal: AbortSignal,
+): Promise<Map<string, ServedFile>> {
+  const { shards, content } = await indexOf(path, sha256, cache, signal)
   const served = new Map(
     shards.map(shard => [shard.sha256, servedFile(path, shardBytes(shard), file => shardIn(file, shard))]),
   )

@@ -23,8 +23,8 @@ test('a file of the user is kept, twice too, and found as long as nobody changes
   const file = join(folder, 'own.gguf')
   writeFileSync(file, content)
   t.is(await cache.find(model), undefined)
-  await cache.add(file, model.sha256, signal)
-  await cache.add(file, model.sha256, signal)
+  await cache.add(file, model.sha256, { signal })
+  await cache.add(file, model.sha256, { signal })
   const path = (await cache.find(model))!
   t.is(readFileSync(path, 'utf8'), content)
   t.deepEqual(readdirSync(directory), [`${model.sha256}.gguf`])
@@ -32,7 +32,7 @@ test('a file of the user is kept, twice too, and found as long as nobody changes
   t.is(await cache.find(model), undefined)
   // What a killed process left of a copy is not left for ever.
   writeFileSync(`${path}.partial`, 'a mo')
-  await cache.add(file, model.sha256, signal)
+  await cache.add(file, model.sha256, { signal })
   t.deepEqual(readdirSync(directory), [`${model.sha256}.gguf`])
   t.is(await cache.find(model), path)
 })

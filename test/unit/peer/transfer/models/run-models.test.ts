@@ -15,7 +15,9 @@ import { parseSpecification } from '../../../../../src/run/specification/parse.t
 import { canonicalSpecification, runId } from '../../../../../src/run/specification/run-id.ts'
 import { ggufFile } from '../../../../support/gguf-file.ts'
 import { llamaSettings, tinyGpt2, tinyLlama, tokens } from '../../../../support/tiny-gguf.ts'
+import { tinyModelFolder } from '../../../../support/tiny-model-folder.ts'
 import { processFolder } from '../../../../support/tiny-text.ts'
+import { linkingCache } from '../../../../support/viewed-models.ts'
 
 const folder = processFolder()
 const signal = new AbortController().signal
@@ -66,11 +68,10 @@ test('a tokenizer with other tokens than the teacher is refused', async t => {
   })
 })
 
-test('a joiner fetches the model from those that may pass it on, and opens it', async t => {
-  const starter = machine()
-  const specification = await identified(starter)
+/** Returns a function that opens a run's models at a new peer of one network. */
+function peersOf(specification: typeof run) {
   const network = memoryNetwork()
-  const open = async (id: string, cache: ModelCache, source: string | undefined, shares = false) => {
+  return async (id: string, cache: ModelCache, source: string | undefined, shares = false) => {
     const transport = network.transport(id)
     await transport.start()
     const candidates = () => (source ? [source] : [])
@@ -83,6 +84,11 @@ test('a joiner fetches the model from those that may pass it on, and opens it', 
       signal,
     )
   }
+}
+
+test('a joiner fetches the model from those that may pass it on, and opens it', async t => {
+  const starter = machine()
+  const open = peersOf(await identified(starter))
   const { teacher } = (await open('starter', starter.cache, undefined, true))!
   t.is(teacher!.vocabulary, tokens.length)
   t.like(teacher!.settings, { kind: 'llama', inner: llamaSettings.inner })
@@ -94,6 +100,17 @@ test('a joiner fetches the model from those that may pass it on, and opens it', 
   // It has the file from elsewhere: a specification that names it is no reason to give it away.
   await open('owner', starter.cache, undefined)
   await t.throwsAsync(open('thief', new ModelCache(newFolder()), 'owner'), { code: 'MODEL_MISSING' })
+})
+
+test("a joiner gets a plain file from a view of the founder's folder", async t => {
+  const [cache, fetched] = [linkingCache(), linkingCache()]
+  const named = parseSpecification(JSON.stringify({ teacher: await tinyModelFolder(t) }))
+  const specification = await identifyModels(named, folder, cache, signal)
+  const open = peersOf(specification)
+  const own = await open('starter', cache, undefined, true)
+  t.deepEqual((await open('joiner', fetched, 'starter'))!.teacher!.memory, own!.teacher!.memory)
+  t.regex((await cache.find(specification.teacher!))!, /\.gguf-view$/)
+  t.regex((await fetched.find(specification.teacher!))!, /\.gguf$/)
 })
 
 test('a run without models needs none', async t => {

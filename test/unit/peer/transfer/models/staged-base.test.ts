@@ -8,12 +8,15 @@ import { openRunModels } from '../../../../../src/peer/transfer/models/run-model
 import { hashGguf, readIndex, shardPath } from '../../../../../src/pretrained/gguf/gguf-file.ts'
 import { runPaths } from '../../../../../src/run/checkpoint/run-directory.ts'
 import { allowCopies } from '../../../../../src/run/model-files/allowed-copies.ts'
+import { indexOf } from '../../../../../src/run/model-files/base-index.ts'
 import { identifyModels } from '../../../../../src/run/model-files/identify-models.ts'
 import { ModelCache } from '../../../../../src/run/model-files/model-cache.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 import { ggufFile } from '../../../../support/gguf-file.ts'
 import { tinyLlama } from '../../../../support/tiny-gguf.ts'
+import { tinyModelFolder } from '../../../../support/tiny-model-folder.ts'
 import { processFolder } from '../../../../support/tiny-text.ts'
+import { linkingCache } from '../../../../support/viewed-models.ts'
 
 const { signal } = new AbortController()
 const root = processFolder()
@@ -21,11 +24,11 @@ const newFolder = (): string => mkdtempSync(join(root, 'f-'))
 /** Skips the pauses between rounds of asking. */
 const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(ms <= 1000 ? 1 : 1e9, signal) }
 
-async function setUp() {
-  const [here, whole, network] = [newFolder(), new ModelCache(newFolder()), memoryNetwork()]
+async function setUp(file = 'base.gguf', whole = new ModelCache(newFolder())) {
+  const [here, network] = [newFolder(), memoryNetwork()]
   writeFileSync(join(here, 'base.gguf'), ggufFile(tinyLlama()))
   const specification = await identifyModels(
-    parseSpecification('{base: base.gguf, adapter: {}, stages: 2}'),
+    parseSpecification(JSON.stringify({ base: file, adapter: {}, stages: 2 })),
     here,
     whole,
     signal,
@@ -58,6 +61,16 @@ test("a peer holds its stage's shards alone and passes them on; all stages toget
   await t.throwsAsync(hashGguf(b.index), { message: /is missing/ })
   await host('moved', 0, ['a'], b.cache)
   t.like(base, await hashGguf(b.index))
+})
+
+test("stages fetch their shards from a view of the founder's folder, which is indexed once", async t => {
+  const folder = await tinyModelFolder(t)
+  const { base, whole, host } = await setUp(folder, linkingCache())
+  t.regex((await whole.find(base))!, /\.gguf-view$/)
+  t.is((await indexOf('not read', base.sha256, whole, signal)).content.length, base.index!.bytes)
+  const { cache, index } = await host('a', 0, ['founder'])
+  await host('b', 1, ['founder'], cache)
+  t.like(base, await hashGguf(index))
 })
 
 test('a damaged shard is refused from a peer, and fetched again by its holder', async t => {
