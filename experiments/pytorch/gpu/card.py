@@ -1,0 +1,144 @@
+"""Tries murmur on a GPU, with real commands on loopback, and prints a line of figures for each case.
+
+    DATA=<folder> python experiments/pytorch/gpu/card.py doctor first_hour feature:stages lora:8b:100:long:plain
+
+A case is a function below, followed by its arguments. DATA holds banking77/train.csv and tinyshakespeare.txt. MURMUR
+names the command, WORK a folder for bases, runs and logs, and TOKENIZER a copy of SmolLM2's tokenizer. With TINY=1,
+the cases run on a CPU with a tiny base.
+"""
+
+import json
+import socket
+import sys
+import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from statistics import mean, median
+
+from inputs import TINY, base, intents, passages
+from jobs import Figures, Job, murmur, python, say
+
+LOCAL = ["--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"]
+BACKEND = ["--backend", "pytorch"] if TINY else []
+
+LONG_RUN = 100_000
+"""A plan of so many steps pays for compiling."""
+
+WARM_STEPS = 100
+"""The steps of a long run that are not timed, as it records and compiles in them."""
+
+
+def step_times(job: Job, first: int) -> Figures:
+    """`step_ms` is the mean from one step's end to the next, so it includes validations and whatever Node does."""
+    made = job.events("step")
+    if len(made) < first + 2:
+        return {"failed": job.text[-400:]}
+    timed = made[first:]
+    return {
+        "steps": made[-1]["step"],
+        "first_step_after": round(made[0]["time"] / 1e3 - job.began, 1),
+        "whole_run_step_ms": round((made[-1]["time"] - made[0]["time"]) / (made[-1]["step"] - made[0]["step"]), 1),
+        "step_ms": round((made[-1]["time"] - timed[0]["time"]) / (made[-1]["step"] - timed[0]["step"]), 1),
+        "median_computing_ms": round(median(event["stepMs"] for event in timed), 1),
+        "losses": [round(mean(event["loss"] for event in part), 2) for part in (made[:3], made[-3:])],
+    }
+
+
+def swarm(name: str, founder: list[object], joiner: list[object]) -> Figures:
+    jobs = [murmur(f"{name}-0", "start", *founder, *LOCAL, *BACKEND, "-d", f"{name}-0", "--wait-for", 2)]
+    jobs.append(murmur(f"{name}-1", "join", jobs[0].invitation(), *joiner, *LOCAL, *BACKEND, "-d", f"{name}-1"))
+    exits = [job.wait() for job in jobs]
+    models = [line[6:14] for job in jobs for line in job.text.splitlines() if line.startswith("model ")]
+    return {"exits": exits, "models": models, "seconds": jobs[0].seconds} | step_times(jobs[0], 5)
+
+
+def doctor() -> None:
+    job = murmur("doctor", "doctor", "--verify")
+    say("doctor", exit=job.wait(), seconds=job.seconds)
+
+
+def first_hour() -> None:
+    """The commands of the guide to backends, and then what users do with the result."""
+    a, b = intents("hour", 300)
+    cap = ["--memory", "3GB"]
+    say("first-hour", **swarm("hour", ["--base", base("135m"), "--data", a, *cap, "--steps", 60], ["--data", b, *cap]))
+    commands: dict[str, list[object]] = {
+        "generate": ["--chat", "--prompt", "I lost my card.", "--tokens", 16, *BACKEND],
+        "evaluate": ["--data", b, *BACKEND],
+        "export": ["--huggingface", "hour-out"],
+        "report": [],
+    }
+    jobs = {command: murmur(f"hour-{command}", command, "hour-0", *flags) for command, flags in commands.items()}
+    say("first-hour-after", **{command: job.wait() for command, job in jobs.items()})
+    serve("hour-0")
+
+
+def serve(directory: str) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    server = murmur("serve", "serve", directory, "--port", port, *BACKEND)
+
+    def ask(_: object = None) -> int:
+        body = json.dumps({"prompt": "Once upon a time, there was a", "max_tokens": 48, "temperature": 0}).encode()
+        request = urllib.request.Request(f"http://127.0.0.1:{port}/v1/completions", body)
+        return json.load(urllib.request.urlopen(request, timeout=90))["usage"]["completion_tokens"]
+
+    try:
+        server.find("http://")
+        ask()
+        for users in 1, 4:
+            began, tokens = time.time(), sum(ThreadPoolExecutor(users).map(ask, range(users)))
+            say("serve", users=users, tokens=tokens, tokens_a_second=round(tokens / (time.time() - began), 1))
+    finally:
+        server.process.terminate()
+
+
+def feature(name: str) -> None:
+    """Two sites with `stages`, an `expert`, `privacy`, `all-reduce`, or too little memory for more than `nf4`."""
+    a, b = intents(name, 3000 if name == "privacy" else 300)
+    start = ["--base", base("1b" if name == "nf4" else "135m"), "--data", a, "--steps", 10 if name == "privacy" else 30]
+    settings = {"stages": "stages=2", "expert": "adapter.expert=true", "all-reduce": "averaging.algorithm=all-reduce"}
+    both = {"nf4": ["--memory", "3GB"], "privacy": ["--privacy", "epsilon=8,signal=0"]}.get(name, [])
+    founder = [*start, *both, *(["--set", settings[name]] if name in settings else [])]
+    say(name, **swarm(name, founder, [*both, *([] if name == "stages" else ["--data", b])]))
+
+
+def lora(size: str, count: str, *arms: str) -> None:
+    """The step of LoRA in a `short` run of `count` steps, in a `long` one, at two sites (`swarm`), and under PEFT.
+
+    PEFT's arms are the modes of peft_loop.py. Two sites share the card, so their limit is twice one's time.
+    """
+    a, b = intents("short", 4000) if size == "135m" else passages("long", 2000)
+    start = ["--base", base(size), "--data", a, "--no-redact", "--steps"]
+    for arm in arms:
+        name = f"lora-{size}-{arm}"
+        if arm == "swarm":
+            say(name, **swarm(name, [*start, count], ["--data", b, "--no-redact"]))
+        elif arm == "short":
+            job = murmur(name, "train", *start, count, *BACKEND, "-d", name)
+            say(name, exit=job.wait(), seconds=job.seconds, **step_times(job, 5))
+        elif arm == "long":
+            job = murmur(name, "train", *start, LONG_RUN, *BACKEND, "-d", name)
+            while job.process.poll() is None and len(job.events("step")) < WARM_STEPS + int(count):
+                time.sleep(0.5)
+            say(name, **step_times(job, WARM_STEPS))
+            job.process.kill()
+        else:
+            say(name, **python(name, "peft_loop.py", base(size), a, count, arm).result())
+
+
+def loop(model: str, variant: str, count: str, *arms: str) -> None:
+    """A user's loop of own_loop.py, without murmur (`plain`) and with a partner (`swarm`)."""
+    name, loop = f"loop-{model}-{variant}", ("own_loop.py", model, variant, count)
+    if "plain" in arms:
+        say(f"{name}-plain", **python(f"{name}-plain", *loop, "plain").result())
+    if "swarm" in arms:
+        founder = python(f"{name}-0", *loop, "start")
+        partner = python(f"{name}-1", *loop, founder.invitation(), *["light"] * (model != "small"))
+        say(name, **founder.result(), partner=partner.result().get("model"))
+
+
+if __name__ == "__main__":
+    for case in sys.argv[1:]:
+        function, *arguments = case.split(":")
+        globals()[function](*arguments)
