@@ -8,7 +8,7 @@ import { parseJson } from './parse-json.ts'
  * formats leave their first version unmarked. All knowledge of earlier versions is in run/migrations/.
  */
 export const FORMAT_VERSIONS = {
-  adopted: 1,
+  adopted: 2,
   announcement: 1,
   audit: 3,
   baseline: 1,

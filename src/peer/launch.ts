@@ -250,7 +250,15 @@ export async function createRun(
   given: RunSpecification,
   init: Pick<
     StartInit,
-    'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate' | 'shareModel' | 'external'
+    | 'directory'
+    | 'data'
+    | 'validation'
+    | 'tokenizerFolder'
+    | 'runKey'
+    | 'migrate'
+    | 'shareModel'
+    | 'startOver'
+    | 'external'
   >,
   signal: AbortSignal,
 ): Promise<string> {

@@ -85,7 +85,7 @@ export const FIELDS: Record<string, Classified> = {
   'peer/rounds/adopted-model': { protocol: 'credential length', model: 'parameters' },
   'peer/rounds/announcement': {
     protocol:
-      'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver round.isFinished adopted removed',
+      'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver round.isFinished adopted undone removed',
     setup: 'round.specification adopted.specification',
     model: 'adopted.parameters unsigned',
   },

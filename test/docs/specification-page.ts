@@ -43,7 +43,7 @@ export function specificationReference(): string {
     'that has finished 2000 steps. It gets the next directory (`runs/murmuration-2`), and nothing of the earlier run changes. The',
     'schedule spans the new number of steps, so a learning rate that had decayed rises again; its default peak',
     '[follows the new length](training.md#learning-rate). Another `name`, `seed`, `model` or',
-    '`data.tokenizer` needs another `--directory`, and starts a new run there.',
+    '`data.tokenizer` needs another `--directory`, or `--start-over`. Another learning rate [may ask](rounds.md#changing-the-plan) whether to go on.',
     '',
     'Edited or added files, or `--round`, begin the next round instead: a run from step 0 in the same directory, which starts with the last',
     'model. The earlier run moves to `rounds/<n>`. [Rounds](../guides/rounds.md) explains them.',

@@ -34,12 +34,11 @@ test.serial('a model goes to a wider audience only after an answer, which is rem
     for (const command of [start, invite])
       await t.throwsAsync(command(...data, ...more), asks(/trained alone.*add --share-model$/))
   t.deepEqual(['a-2', 'a/rounds', 'a/run.key'].filter(existsSync), [])
-  await t.throwsAsync(start(...data, '--share-model'), asks(/has finished.*--round 2.*--directory/))
   await start(...data, '--steps', '3', '--share-model')
   await start(...data, '--steps', '4')
-  await t.throwsAsync(start(...data, '--round', '2', '--public'), asks(/private run.*Anyone/))
-  await train(...data, '--round', '2')
-  await t.throwsAsync(start(...data, '--round', '3'), asks(/trained alone/))
+  await t.throwsAsync(start(...data, '--round', '3', '--public'), asks(/private run.*Anyone/))
+  await train(...data, '--round', '3')
+  await t.throwsAsync(start(...data, '--round', '4'), asks(/trained alone/))
 })
 
 test.serial('a model that has trained alone on the shipped text has nothing to hide', async t => {

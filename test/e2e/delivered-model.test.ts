@@ -92,7 +92,7 @@ test.serial('--weights, more steps and a next round begin with the delivered mod
   const { folder, run, train, evaluate } = await overfitted(t, ['train'])
   const [{ bestModel }, branch] = [(await readReport(run))!, join(folder, 'branch')]
   // So high a rate ruins the model before its first candidate.
-  const ruin = ['--learning-rate', '3', '--set', 'schedule.warmup=0']
+  const ruin = ['--learning-rate', '3', '--set', 'schedule.warmup=0', '--no-start-over']
   for (const [directory, ...flags] of [
     [branch, '--weights', run, '-d', branch, '--steps', '10'],
     [`${run}-2`, '--steps', '130'],

@@ -276,7 +276,8 @@ test.serial('a round starts from any kept one, and the finished model is offered
 test.serial('old rounds are deleted, but not the current one or the one in service', async t => {
   enter()
   // A round that gains nothing hands on its start, and the same settings would then repeat its final model.
-  for (let round = 1; round <= 6; round++) await alone('--round', 'next', '--learning-rate', `0.00${round}`)
+  for (let round = 1; round <= 6; round++)
+    await alone('--round', 'next', '--no-start-over', '--learning-rate', `0.00${round}`)
   await murmur('adopt', '1', '-d', 'a')
   await murmur('use', '3', '-d', 'a')
   await pruneRounds('a', 1)

@@ -121,7 +121,18 @@ test.serial("a checkpoint that is passed on holds no expert, and says that it is
 
 test.serial("the next round goes on from each site's expert, and so do `--weights` and changed settings", async t => {
   const before = [await opened(join(north, 'checkpoints')), await opened(join(south, 'checkpoints'))]
-  const next = await twoSites(north, south, ...training, '--round', '2', '--steps', '2', '--learning-rate', '1e-9')
+  const next = await twoSites(
+    north,
+    south,
+    ...training,
+    '--round',
+    '2',
+    '--steps',
+    '2',
+    '--learning-rate',
+    '1e-9',
+    '--no-start-over',
+  )
   await Promise.all(next.map(site => site.ended))
   const branch = folderWith({})
   const still = ['--steps', '1', '--learning-rate', '1e-9', ...cpu]

@@ -11,6 +11,7 @@ import { addressOption } from '../options/network-options.ts'
 import { dataOption, modelOption, validationOption } from '../options/path-options.ts'
 import { addMigrateOption } from '../options/peer-options.ts'
 import { addRedactionOptions, shareModelOption } from '../options/privacy-options.ts'
+import { addStartOverOptions } from '../options/round-options.ts'
 import { addSettingOptions, overridesOf, type SettingOptions, withSettings } from '../options/setting-options.ts'
 import { noteReach } from '../results/reach-note.ts'
 import type { CommandContext } from '../terminal/context.ts'
@@ -24,6 +25,7 @@ interface InviteOptions extends SettingOptions, Omit<StartOptions, keyof RunSett
   stay?: boolean
   migrate?: boolean
   shareModel?: boolean
+  startOver?: boolean
 }
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
@@ -64,7 +66,7 @@ export function addInvite(program: Command, run: Runner): void {
     .addOption(validationOption())
     .addOption(modelOption())
     .addOption(shareModelOption())
-  addSettingOptions(addRedactionOptions(addMigrateOption(command))).action(run(invite))
+  addSettingOptions(addRedactionOptions(addMigrateOption(addStartOverOptions(command)))).action(run(invite))
 }
 
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
@@ -109,7 +111,7 @@ async function createPlannedRun(
   const { identified, own } = await prepareStart(context, path, withSettings(options), readSecret('MURMUR_RUN_KEY'))
   return await createRun(
     identified,
-    { ...own, migrate: options.migrate, shareModel: options.shareModel },
+    { ...own, migrate: options.migrate, shareModel: options.shareModel, startOver: options.startOver },
     context.signal,
   )
 }

@@ -22,10 +22,10 @@ export function addRounds(program: Command, run: Runner): void {
     name: 'adopt',
     summary: "Make a finished round's model the current one at all sites",
     description:
-      "Chooses among rounds that were started with --trial, or goes back after a bad round. The next round starts from this model and its settings. Sites that joined with --stay get an order signed with the run's key. Each serves the model unless it fails the check on that site's validation data.",
+      "Chooses among rounds that were started with --trial, or goes back after a bad round; 0 undoes all rounds. The next round starts from this model and its settings. Sites that joined with --stay get an order signed with the run's key. Each serves the model unless it fails the check on that site's validation data.",
     examples: [['murmur adopt 3 -d runs/plant', 'Go on from the model of round 3']],
   })
-    .argument('<round>', 'Number of the round, which `murmur status` lists', integer(1))
+    .argument('<round>', 'Number of the round, which `murmur status` lists, or 0', integer(0))
     .option('-d, --directory <path>', "Run directory with the run's key", DEFAULT_DIRECTORY)
     .action(run(adopt))
   addCommand(program, {
@@ -62,8 +62,11 @@ async function adopt(
 ): Promise<void> {
   const { adoptRound } = await import('../../peer/rounds/organize.ts')
   const { runPaths } = await import('../../run/checkpoint/run-directory.ts')
-  const told = await adoptRound(runPaths(directory), round, signal)
-  output.result({ adopted: round, told: told ?? null }, () => `The next round starts from the model of round ${round}`)
+  const { latestDirectory } = await import('../../run/checkpoint/continued-run.ts')
+  // Changed settings may have continued the last round in another directory, from which the next one would start.
+  const told = await adoptRound(runPaths(round === 0 ? await latestDirectory(directory) : directory), round, signal)
+  const start = round === 0 ? 'the untrained model' : `the model of round ${round}`
+  output.result({ adopted: round, told: told ?? null }, () => `The next round starts from ${start}`)
   if (told === undefined) output.line('No site is enrolled here, so the others get it with the next round.')
   else
     output.line(

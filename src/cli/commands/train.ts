@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { modelPath } from '../../tasks/models/fetch-models.ts'
 import { addEnergyOptions } from '../options/energy-options.ts'
 import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../options/peer-options.ts'
+import { addStartOverOptions } from '../options/round-options.ts'
 import { addSettingOptions, type SettingOptions, withSettings } from '../options/setting-options.ts'
 import type { CommandContext } from '../terminal/context.ts'
 import { addCommand, type Runner } from './command.ts'
@@ -22,7 +23,9 @@ export function addTrain(program: Command, run: Runner): void {
       ['murmur train run.yaml --threads 2 --directory runs/alone', 'Train your own run with two threads'],
     ],
   }).argument('[run.yaml]', 'Run specification; `murmur init` writes one')
-  addEnergyOptions(addTrainingOptions(addSettingOptions(addWeightsOption(command)))).action(run(train))
+  addStartOverOptions(addEnergyOptions(addTrainingOptions(addSettingOptions(addWeightsOption(command))))).action(
+    run(train),
+  )
 }
 
 async function train(

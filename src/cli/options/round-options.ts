@@ -4,6 +4,7 @@ import { integer } from './arguments.ts'
 /** The options of the organizer of a round, which is one run in a series that enrolled sites train. */
 export interface LeadOptions {
   trial?: boolean
+  startOver?: boolean
   minSites?: number
   keepRounds?: number
 }
@@ -22,8 +23,13 @@ const keepRoundsOption = (): Option =>
     'Earlier rounds to keep on disk, in a run whose sites have joined with --stay (default: 13)',
   ).argParser(integer(1))
 
+export const addStartOverOptions = (command: Command): Command =>
+  command
+    .option('--start-over', 'Begin a round from the untrained model, with the same directory, key and sites')
+    .option('--no-start-over', "Go on from the directory's model, although the learning rate changes")
+
 export function addLeadOptions(command: Command): Command {
-  return command
+  return addStartOverOptions(command)
     .option(
       '--min-sites <n>',
       'Call the round off unless at least n sites join within --wait-timeout, and at least n finish it',

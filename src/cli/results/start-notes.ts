@@ -14,10 +14,11 @@ import { formatPercent } from '../../tasks/format.ts'
  * @param hasPeers whether others can join this run
  */
 export function continuationText(
-  { run, step, changes, round, from, earlier, hasOtherBase }: Continuation,
+  { run, step, changes, round, from, earlier, hasOtherBase, startsOver }: Continuation,
   hasPeers: boolean,
 ): string {
-  const kept = from ? `the model of round ${from}` : "the last round's model"
+  const last = from ? `the model of round ${from}` : "the last round's model"
+  const kept = startsOver ? 'the untrained model' : last
   const start = round
     ? `Round ${round} begins with ${hasOtherBase ? 'a new adapter' : kept}, a full budget and a fresh schedule${changes.length > 0 ? `; ${listChanges(changes)}` : ''}`
     : `Continuing run ${run} from step ${step} with ${listChanges(changes)}`

@@ -127,12 +127,13 @@ export async function takeAdopted(
   paths: RunPaths,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const [{ adopted } = {}, own] = [await readAnnouncement(paths), await readAdopted(paths.root)]
-  if (!adopted || (own && (own.round > adopted.round || (own.round === adopted.round && own.model === adopted.model))))
+  const [{ adopted, undone } = {}, own] = [await readAnnouncement(paths), await readAdopted(paths.root)]
+  const wanted = adopted ?? (undone === undefined ? undefined : { model: null, round: undone })
+  if (!wanted || (own && (own.round > wanted.round || (own.round === wanted.round && own.model === wanted.model))))
     return undefined
-  const isStored = (await storedRounds(paths.root)).some(({ model }) => model === adopted.model)
-  const round = isStored ? undefined : await fetchModel(announcer, paths, adopted, signal)
-  if (isStored || round !== undefined) await writeAdopted(paths.root, adopted)
+  const isLacking = adopted && !(await storedRounds(paths.root)).some(({ model }) => model === adopted.model)
+  const round = isLacking ? await fetchModel(announcer, paths, adopted, signal) : undefined
+  if (!isLacking || round !== undefined) await writeAdopted(paths.root, wanted)
   return round
 }
 

@@ -40,6 +40,8 @@ const announcementSchema = z.object({
     .optional(),
   /** The model that all sites should offer. `parameters` is the hash of its checkpoint's values. */
   adopted: adoptedSchema.extend({ specification: z.string(), parameters: modelHash }).optional(),
+  /** The round up to which all are undone. It counts while no model is adopted. */
+  undone: z.int().min(1).optional(),
   /** A first model that too few sites finished. The next round starts from it, for lack of another. */
   unsigned: modelHash.optional(),
   /** The ids of removed peers, and the serials of revoked tickets. */
@@ -94,11 +96,11 @@ export function saveAnnouncement(paths: RunPaths, { text, signature, isDisputed 
 export async function announce(
   paths: RunPaths,
   key: SigningKey,
-  changes: Partial<Pick<Announcement, 'round' | 'adopted' | 'unsigned'>>,
+  changes: Partial<Pick<Announcement, 'round' | 'adopted' | 'undone' | 'unsigned'>>,
 ): Promise<void> {
-  const { sequence = 0, round, adopted, unsigned, removed = [] } = (await readAnnouncement(paths)) ?? {}
+  const { sequence = 0, round, adopted, undone, unsigned, removed = [] } = (await readAnnouncement(paths)) ?? {}
   const all = new Set([...removed, ...excludedBy(await readRevocations(paths))])
-  const next: Announcement = { sequence: sequence + 1, round, adopted, unsigned, removed: [...all], ...changes }
+  const next: Announcement = { sequence: sequence + 1, round, adopted, undone, unsigned, removed: [...all], ...changes }
   const text = JSON.stringify(next)
   await saveAnnouncement(paths, { text, signature: encodeBase64(key.sign(statement(text))) })
 }

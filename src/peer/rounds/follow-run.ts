@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
-import { lineageOf, readHistory } from '../../run/checkpoint/ancestors.ts'
+import { lineageOf, readHistory, startsOver } from '../../run/checkpoint/ancestors.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { deliveredState } from '../../run/checkpoint/delivered-model.ts'
@@ -54,7 +54,7 @@ export async function followRun(
   const { state } = (await latestPaged(paths.checkpoints, { runId: run })) ?? {}
   const changes = changesOf(before, next)
   const isMoved = hasOtherBase(before, next)
-  if (!isMoved) requireContinuable({ directory: paths.root, specification: before }, changes)
+  if (!isMoved && !startsOver(next)) requireContinuable({ directory: paths.root, specification: before }, changes)
   await openPrivacy(paths, privacy)
   const round = next.round === before.round && lineageOf(next).includes(run) ? undefined : next.round
   const start = (await storedRounds(paths.root)).findLast(({ model }) => model && model === next.origin?.model)
@@ -73,6 +73,7 @@ export async function followRun(
     from,
     earlier,
     ...(isMoved && !start && { hasOtherBase: true }),
+    ...(startsOver(next) && { startsOver: true }),
   }
 }
 
@@ -88,7 +89,7 @@ async function stateToCarryOver(
 ): Promise<PagedCheckpoint | undefined> {
   const { stages, slices, experts } = runFeatures(next)
   const isExtended = next.parent === present.run && next.round === present.specification.round
-  if (!(isExtended || stages || slices || experts)) return undefined
+  if (startsOver(next) || !(isExtended || stages || slices || experts)) return undefined
   const start = next.origin?.model
   const source = (await storedRounds(root)).findLast(({ model, run }) =>
     start ? model === start : run === next.parent,

@@ -1,9 +1,10 @@
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { systemClock as clock } from '../../core/time/clock.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import type { Transport } from '../../network/transport.ts'
 import { introducersOf } from '../../run/access/invitation.ts'
 import { openRunDirectory, type RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { isWider, readRecordedSharing, readSharing } from '../../run/checkpoint/sharing.ts'
 import { finishedRound, readRound, writeAdopted } from '../../run/checkpoint/stored-rounds.ts'
 import {
   awaitRoom,
@@ -148,20 +149,32 @@ export async function announceNow(
 
 /**
  * Makes a finished round's model the current one, here and at the enrolled sites: the next round starts from it.
+ * @param round the round's number, or 0 to undo all rounds, so that the next one starts over
  * @returns the same as `announceNow`
  * @throws MurmurError `USAGE`
  */
 export async function adoptRound(paths: RunPaths, round: number, signal: AbortSignal): Promise<number | undefined> {
-  const { model } = await finishedRound(paths.root, round)
+  const model = round === 0 ? null : await adoptableModel(paths, round)
   const changes = async (last: Announcement | undefined) => {
-    const present = (await readRound(paths.root))!
+    const present = await readRound(paths.root)
+    if (!present) throw usage(`${paths.root} holds no round to undo`)
     // The result of a round that is still under way replaces the adopted model when that round finishes.
-    const until = Math.max(present.round - Number(!present.model), last?.adopted?.round ?? 0)
+    const until = Math.max(present.round - Number(model !== null && !present.model), last?.adopted?.round ?? 0)
     await writeAdopted(paths.root, { model, round: until })
     // The operator has chosen, so the sites' results for a round that is still open must not overrule that later.
     const isDecided = last?.round?.isOver === false && last.round.number <= until
     const ended = isDecided && { round: { ...last.round!, isOver: true, isFinished: true } }
-    return { ...ended, ...(await adoptedOf(paths, until)) }
+    if (model === null) return { ...ended, adopted: undefined, unsigned: undefined, undone: until }
+    return { ...ended, undone: undefined, ...(await adoptedOf(paths, until)) }
   }
   return await announceNow(paths, changes, signal)
+}
+
+/** @throws MurmurError `USAGE` for a round that has not finished, or that was kept at home by starting over */
+async function adoptableModel({ root }: RunPaths, round: number): Promise<string> {
+  const { model, directory } = await finishedRound(root, round)
+  if (!isWider((await readSharing(root)) ?? 'invited', await readRecordedSharing(directory))) return model
+  throw usage(
+    `The model of round ${round} was kept from the other sites. To share it, begin a round with --weights ${directory} --share-model`,
+  )
 }

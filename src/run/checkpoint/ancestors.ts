@@ -1,7 +1,7 @@
 import { showsNoFork, withoutForks } from '../migrations/ancestors.ts'
 import { runId } from '../specification/run-id.ts'
 import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
-import { currentRound, type StoredRound, storedRounds } from './stored-rounds.ts'
+import { currentRound, lastUndone, readAdopted, type StoredRound, storedRounds } from './stored-rounds.ts'
 
 // Rounds follow each other in a line, but their models form a tree: a trial is passed over, and `murmur adopt` goes back
 // to an earlier round. What a site has for itself, such as its expert, must follow the tree. This file has that one
@@ -25,12 +25,22 @@ export interface History {
   rounds: readonly StoredRound[]
   /** The round whose model the directory offers. */
   current: StoredRound | undefined
+  /** The number of the round up to which all are undone. @default 0 */
+  undone?: number
 }
 
 export const readHistory = async (root: string): Promise<History> => ({
   rounds: await storedRounds(root),
   current: await currentRound(root),
+  undone: lastUndone(await readAdopted(root)),
 })
+
+/** Whether a later round has started over, so that its model descends from no earlier one. */
+export const startsOver = ({ origin }: RunSpecification): boolean => origin?.descent?.length === 0
+
+/** Whether a run began with the untrained model, or with the weights that its user gave. */
+export const isFirstOfItsModel = (specification: RunSpecification): boolean =>
+  !specification.parent || startsOver(specification)
 
 /**
  * Returns the stored rounds that a run's model descends from, the nearest first. Rounds that were undone and trials

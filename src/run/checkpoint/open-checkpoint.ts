@@ -15,7 +15,7 @@ import { isTrainedExpert, readExpert } from './expert-file.ts'
 import { missingExpertText } from './missing-expert.ts'
 import { EXPERT_WITHHELD, type ModelUse, withholdsExpert } from './model-audience.ts'
 import { runPaths } from './run-directory.ts'
-import { currentRound, earlierRoundNames, readRound } from './stored-rounds.ts'
+import { currentRound, earlierRoundNames, lastUndone, readAdopted, readRound } from './stored-rounds.ts'
 
 export interface OpenedCheckpoint extends FoundCheckpoint {
   specification: RunSpecification
@@ -58,6 +58,11 @@ export async function openCheckpoint(
 
 /** Returns the folder of an earlier round, if that and not the present one holds the directory's current model. */
 async function offeredInstead(path: string, onProblem: (problem: MurmurError) => void): Promise<string | undefined> {
+  const undone = lastUndone(await readAdopted(path))
+  if (undone > 0 && undone >= ((await readRound(path))?.round ?? Infinity))
+    onProblem(
+      new MurmurError({ code: 'CHECKPOINT_INVALID', message: `All rounds in ${path} are undone: using the last` }),
+    )
   if ((await earlierRoundNames(path)).length === 0) return undefined
   const [current, present] = [await currentRound(path), await readRound(path)]
   if (!current || !present || current.directory === present.directory) return undefined

@@ -35,6 +35,9 @@ const COPIED =
 const PENDING = '.next-run'
 const EARLIER = 'earlier'
 
+/** Returns the folder that will hold the replaced run, while the next one's first files are prepared in `draft`. */
+export const earlierInDraft = (draft: string): string => join(draft, EARLIER)
+
 /**
  * Moves the run of a locked directory to `rounds/<its round>`, and puts another in its place.
  * @param prepare writes the first files of the next run
@@ -49,7 +52,7 @@ export async function replaceRun(
   const draft = runPaths(join(root, `${PENDING}.tmp`))
   try {
     await rm(draft.root, { recursive: true, force: true })
-    await copySiteFiles(root, join(draft.root, EARLIER))
+    await copySiteFiles(root, earlierInDraft(draft.root))
     await makeDirectory(draft.checkpoints)
     // Round numbers do not say which model is the latest once a founder has restored a backup.
     const current = await currentRound(root)

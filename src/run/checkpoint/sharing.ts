@@ -39,6 +39,9 @@ export async function readSharing(directory: string): Promise<SharedWith | undef
 export const recordSharing = (directory: string, sharedWith: SharedWith): Promise<void> =>
   writeStored('sharing', fileOf(directory), { sharedWith })
 
+export const isWider = (audience: SharedWith, had: SharedWith | undefined): boolean =>
+  had !== undefined && AUDIENCES.indexOf(audience) > AUDIENCES.indexOf(had)
+
 /**
  * Asks before the model in a directory goes to a wider audience than it had.
  * @throws MurmurError `ANSWER_NEEDED`
@@ -47,12 +50,21 @@ export function confirmSharing(
   directory: string,
   had: SharedWith | undefined,
   { sharedWith, shareModel }: SharingInit,
+  mayStartOver = false,
 ): void {
-  if (shareModel || !had || AUDIENCES.indexOf(sharedWith) <= AUDIENCES.indexOf(had)) return
+  if (shareModel || !isWider(sharedWith, had)) return
   const history = had === 'nobody' ? 'was trained alone' : 'was trained in a private run'
   const audience = sharedWith === 'anyone' ? 'Anyone who reaches a peer' : 'The other sites'
+  const danger = `The model in ${relative('.', directory) || '.'} ${history}, and can repeat its data. ${audience} would get it`
+  if (mayStartOver)
+    throw answerNeeded({
+      situation: `${danger}.`,
+      question: 'Begin afresh, and keep that model at home?',
+      flag: '--start-over',
+      otherwise: '--share-model',
+    })
   throw answerNeeded({
-    situation: `The model in ${relative('.', directory) || '.'} ${history}, and can repeat its data. ${audience} would get it, whereas a run in another --directory begins without it.`,
+    situation: `${danger}, whereas a run in another --directory begins without it.`,
     question: 'Share this model?',
     flag: '--share-model',
   })

@@ -35,7 +35,10 @@ export const hasFinished = (kept: StoredRound): kept is FinishedRound => kept.mo
 /** Names the model that a directory offers, until a round after `round` finishes. */
 export const adoptedSchema = z.object({ model: modelHash, round: z.int().min(0) })
 
-export type Adopted = z.output<typeof adoptedSchema>
+/** Without a model, all rounds up to `round` are undone. */
+const adoptedOrNone = adoptedSchema.extend({ model: modelHash.nullable() })
+
+export type Adopted = z.output<typeof adoptedOrNone>
 
 const adoptedPath = (root: string): string => join(root, 'adopted.json')
 
@@ -91,7 +94,8 @@ export async function storedRounds(root: string): Promise<StoredRound[]> {
  */
 export async function currentRound(root: string): Promise<FinishedRound | undefined> {
   const [present, adopted] = [await readRound(root), await readAdopted(root)]
-  const counts = (kept: StoredRound): kept is FinishedRound => hasFinished(kept) && !kept.specification.origin?.trial
+  const counts = (kept: StoredRound): kept is FinishedRound =>
+    hasFinished(kept) && !kept.specification.origin?.trial && kept.round > lastUndone(adopted)
   if (present && counts(present) && present.round > (adopted?.round ?? 0)) return present
   const finished = (await storedRounds(root)).filter(hasFinished)
   return (
@@ -114,8 +118,11 @@ export async function finishedRound(root: string, round: number): Promise<Finish
   throw new MurmurError({ code: 'USAGE', message, details: { path: root, round } })
 }
 
+/** Returns the number of the round up to which all are undone, or 0. */
+export const lastUndone = (adopted: Adopted | undefined): number => (adopted?.model === null ? adopted.round : 0)
+
 export const readAdopted = (root: string): Promise<Adopted | undefined> =>
-  readStored('adopted', adoptedPath(root), adoptedSchema)
+  readStored('adopted', adoptedPath(root), adoptedOrNone)
 
 export const writeAdopted = (root: string, { model, round }: Adopted): Promise<void> =>
   writeStored('adopted', adoptedPath(root), { model, round })

@@ -34,6 +34,8 @@ export interface Continuation {
   from?: number | undefined
   /** Whether the round moves to another base, and so starts from no earlier model. */
   hasOtherBase?: boolean | undefined
+  /** Whether the round begins with the untrained model again. */
+  startsOver?: boolean | undefined
   /** Where the earlier run's results are, if this run has taken over its directory. */
   earlier?: string | undefined
 }

@@ -24,6 +24,7 @@ export function dataChangeSince({ record }: HeldRun, request: StartRequest): Dat
 export function confirmStart(contents: DirectoryContents, request: StartRequest): void {
   const { asked, nextRound } = request
   const last = contents.runs.at(-1)
+  if (contents.named) confirmSharing(contents.named.directory, contents.named.sharedWith, request)
   if (!last?.sharedWith) return
   const isNamed = nextRound || asked.round !== undefined
   // A round on another base begins with a new adapter.
@@ -32,22 +33,10 @@ export function confirmStart(contents: DirectoryContents, request: StartRequest)
   const change = dataChangeSince(same ?? last, request)
   if (!same && !isNamed) requireContinuable(last, changesOf(last.specification, asked))
   if (change === 'replaced' && !isNamed) confirmRelated(contents, last, request.data ?? [])
-  if (same === last && !change && !isNamed && request.sharedWith !== 'nobody') confirmNextRound(contents, last)
   // A later round goes on from the last run. Whether any other start resumes an earlier one is decided later.
   const isLater = nextRound || (asked.round ?? 0) > last.round
   for (const run of [isLater ? last : (same ?? last), change || isNamed ? last : (same ?? last)])
-    confirmSharing(run.directory, run.sharedWith, request)
-}
-
-/** Asks what to do with a run that has finished alone, in which other sites would find nothing left to train. */
-function confirmNextRound({ path }: DirectoryContents, { sharedWith, model, round }: HeldRun): void {
-  if (sharedWith !== 'nobody' || !model) return
-  throw answerNeeded({
-    situation: `The run in ${path} was trained alone and has finished, so other sites cannot take part in it.`,
-    question: `Begin round ${round + 1} from its model, instead of a new run?`,
-    flag: `--round ${round + 1}`,
-    otherwise: `--directory ${directoryFor(path, ['together'])}`,
-  })
+    confirmSharing(run.directory, run.sharedWith, request, request.from === undefined)
 }
 
 /** Asks before a round on files among which none of the last run's is named. */

@@ -4,7 +4,7 @@ import type { StoredRound } from '../checkpoint/stored-rounds.ts'
 import { changesOf, type PlacedRun, requireContinuable, type Successor } from '../checkpoint/successor.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { confirmStart, runAskedFor } from './confirm-start.ts'
-import { decideRound, type NextRound } from './decide-round.ts'
+import { confirmGoingOn, decideRound, decideStartOver, isSpent, type NextRound } from './decide-round.ts'
 import type { DirectoryContents, StartRequest } from './read-directory.ts'
 
 // The second step of opening a run. It touches no file, so a question or refusal leaves the directory as it was.
@@ -24,23 +24,33 @@ export interface Extension extends PlacedRun {
 
 /** @throws MurmurError `ANSWER_NEEDED` for a question; `RUN_MISMATCH` or `USAGE` for a refusal */
 export function decideOpening(contents: DirectoryContents, request: StartRequest): Opening {
+  const anew = decideStartOver(contents, request)
+  if (anew) return anew
   confirmStart(contents, request)
   const round = decideRound(contents, request)
   if (round) return round
   requireSameWeights(contents)
-  const { attempt, weights } = request
+  const { attempt, weights, trial, nextRound } = request
   const { round: _, ...asked } = request.asked // only a next round changes it
   const same = runAskedFor(contents, asked)
-  if (same) {
+  // A first run that has not trained yet can still become a trial, or cease to be one.
+  const changesKind =
+    (trial || nextRound) && !same?.checkpoint && Boolean(same?.specification.origin?.trial) !== Boolean(trial)
+  if (same && !changesKind) {
     const { directory, specification } = same
     const next = contents.runs.findLast(({ specification }) => specification.parent === same.run)
     const continuedBy = next && { directory: next.directory, changes: changesOf(specification, next.specification) }
     return { kind: 'resume', directory, specification, continuedBy }
   }
   const last = contents.runs.at(-1)
-  if (last?.checkpoint) return extend(last, asked, contents, attempt)
+  if (last?.checkpoint) {
+    requireContinuable(last, changesOf(last.specification, asked))
+    confirmGoingOn(last, contents, request)
+    return extend(last, asked, contents, attempt)
+  }
   // A first run from given weights gets another id than one with the same settings from random weights.
-  const specification = attempt && weights && !last ? { ...asked, origin: { attempt } } : asked
+  const origin = { ...(attempt && weights && !last ? { attempt } : asked.origin), ...(trial && { trial }) }
+  const specification = Object.keys(origin).length > 0 ? { ...asked, origin } : asked
   return { kind: 'new', directory: last?.directory ?? contents.path, specification }
 }
 
@@ -58,7 +68,6 @@ function extend(
   { next, progress }: DirectoryContents,
   attempt: string | undefined,
 ): Extension {
-  requireContinuable(last, changesOf(last.specification, asked))
   if (progress) requireUnfinished(last, progress, asked)
   const { round, origin: before } = last.specification
   const origin = {
@@ -77,13 +86,13 @@ function requireUnfinished(
   progress: { steps: number; tokens: number },
   asked: RunSpecification,
 ): void {
+  if (!isSpent(progress, asked)) return
   const unit = asked.tokens === undefined ? 'steps' : 'tokens'
   const { [unit]: wanted = Infinity } = asked
   const done = progress[unit]
-  if (done < wanted) return
   throw new MurmurError({
     code: 'RUN_MISMATCH',
-    message: `Run ${run} in ${directory} has finished ${done} ${unit}, and the changed settings ask for ${wanted}: pass more --${unit} to continue it, --round ${round + 1} to train its result with a full budget, or another --directory to start a new run`,
+    message: `Run ${run} in ${directory} has finished ${done} ${unit}, and the changed settings ask for ${wanted}: pass more --${unit} to continue it, --round ${round + 1} to train its result with a full budget, or --start-over to begin again`,
     details: { path: directory, run, [unit]: wanted, done },
   })
 }

@@ -18,8 +18,10 @@ import type { SiteData } from '../own-data/site-data.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import { requireSecure } from '../specification/inherited-masks.ts'
 import { withModelFile } from '../specification/model-file.ts'
+import { requestOf } from '../specification/request.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { type CompletedRun, completeSpecification, type FounderMachine } from './complete-specification.ts'
+import { namesRate } from './confirm-rate.ts'
 import { decideOpening, type Opening } from './decide-opening.ts'
 import type { FirstWeights } from './first-weights.ts'
 import { type RoundRequest, readDirectory, type StartRequest } from './read-directory.ts'
@@ -117,7 +119,8 @@ async function readStart(given: RunSpecification, init: OwnRunInit, signal: Abor
   if (init.secure) requireSecure(asked)
   const attempt = init.isUnique ? randomBytes(8).toString('hex') : undefined
   const data = { data: files.data, fingerprint, hasOtherPaths: !history.sameData }
-  const request = { ...init, ...data, asked, attempt, from, weights }
+  const isRateNamed = namesRate(requestOf(completed.contents))
+  const request = { ...init, ...data, asked, isRateNamed, attempt, from, weights }
   return { ...completed, named, sameDataRun, request, files, weights }
 }
 

@@ -3,15 +3,15 @@ import { matchesGlob, sep } from 'node:path'
 import { type History, readHistory } from '../checkpoint/ancestors.ts'
 import { latestPaged } from '../checkpoint/checkpoint.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
-import { readSharing, type SharedWith, type SharingInit } from '../checkpoint/sharing.ts'
+import { readRecordedSharing, readSharing, type SharedWith, type SharingInit } from '../checkpoint/sharing.ts'
 import { readRound, type StoredRound } from '../checkpoint/stored-rounds.ts'
 import { changesOf, isFinished, runsFrom, swarmTokens } from '../checkpoint/successor.ts'
 import { dataChange } from '../own-data/data-fingerprint.ts'
 import { absolutePath, type DataRecord, readDataRecord } from '../own-data/data-record.ts'
 import { dataFiles } from '../specification/data-files.ts'
-import type { RunSpecification } from '../specification/schema.ts'
+import { isDoubtful, type RateRequest } from './confirm-rate.ts'
 import type { FirstWeights } from './first-weights.ts'
-import { beganOtherwise, beganSeries } from './starting-weights.ts'
+import { beganOtherwise, beganSeries, firstWeightsOf } from './starting-weights.ts'
 
 // The first step of opening a run: everything that `decideOpening` needs to know of the disk.
 
@@ -24,11 +24,16 @@ export interface RoundRequest {
   nextRound?: boolean | undefined
   /** Whether the round's result counts only once it is adopted. @default false */
   trial?: boolean | undefined
+  /**
+   * Whether to begin a round from the untrained model instead of the directory's. If false, the run goes on from that
+   * model without the question that another learning rate may cause.
+   * @default it goes on, or asks
+   */
+  startOver?: boolean | undefined
 }
 
 /** What a founder asks for. */
-export interface StartRequest extends RoundRequest, SharingInit, Pick<DataRecord, 'data' | 'fingerprint'> {
-  asked: RunSpecification
+export interface StartRequest extends RoundRequest, RateRequest, SharingInit, Pick<DataRecord, 'data' | 'fingerprint'> {
   /** Whether no earlier run names these files. This decides whether data is new where contents cannot be compared. */
   hasOtherPaths: boolean
   /**
@@ -70,7 +75,11 @@ export interface DirectoryContents {
   /** How far the last run has come. It is read only if settings or data have changed. */
   progress?: { steps: number; tokens: number; isFinished: boolean } | undefined
   /** The round that the request names with `from`. */
-  named?: StoredRound | undefined
+  named?: Omit<HeldRun, 'record'> | undefined
+  /** The folders of the rounds that had another learning rate than the request, and show no clear gain. */
+  doubtful?: readonly string[] | undefined
+  /** The `--weights` that the directory's model began with. They are looked up only if it may start over without any. */
+  firstWeights?: string | undefined
   /** The last run's files, unless the request names one of them again. */
   unrelatedFiles?: readonly string[] | undefined
   /** How the request's weights relate to the directory. Undefined if there are none, or they are one of its rounds. */
@@ -84,13 +93,19 @@ export async function readDirectory(path: string, request: StartRequest): Promis
   const runs = await Promise.all(placed.map(({ directory }) => readHeldRun(directory)))
   const last = runs.at(-1)
   const { from, weights } = request
+  const history = await readHistory(last?.directory ?? root)
+  const doubtful: string[] = []
+  for (const round of history.rounds) if (await isDoubtful(round, request)) doubtful.push(round.directory)
+  const named = from === undefined ? undefined : await readRound(from)
   return {
     path,
     runs,
     next,
-    history: await readHistory(last?.directory ?? root),
+    history,
+    doubtful,
+    firstWeights: !weights && (request.startOver || !history.current) ? await firstWeightsOf(root) : undefined,
     progress: last && (await progressOf(last, request)),
-    named: from === undefined ? undefined : await readRound(from),
+    named: named && { ...named, sharedWith: await readRecordedSharing(named.directory) },
     unrelatedFiles: last && unrelatedFiles(last, request.data ?? []),
     foreignWeights:
       weights && !from

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join, relative, resolve, sep } from 'node:path'
 import { unsharedExpert } from '../../pretrained/expert-mark.ts'
 import { expertMarkOfGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { isFirstOfItsModel } from '../checkpoint/ancestors.ts'
 import { listCheckpoints } from '../checkpoint/checkpoint.ts'
 import { latestDirectory } from '../checkpoint/continued-run.ts'
 import { ROUNDS, runPaths } from '../checkpoint/run-directory.ts'
@@ -91,6 +92,18 @@ export async function beganSeries(root: string, path: string): Promise<boolean> 
       if (event.type === 'state' && event.detail === beginsWithText(path)) return true
   }
   return false
+}
+
+/** Returns the path of the weights that a directory's model began with, as far as its stored rounds tell. */
+export async function firstWeightsOf(root: string): Promise<string | undefined> {
+  const first = (await storedRounds(root)).findLast(kept => kept.checkpoint && isFirstOfItsModel(kept.specification))
+  const events = first && runPaths(first.directory).events
+  const prefix = beginsWithText('')
+  for await (const event of events && existsSync(events) ? readEvents(events) : []) {
+    if (event.type === 'step') break
+    if (event.type === 'state' && event.detail?.startsWith(prefix)) return event.detail.slice(prefix.length)
+  }
+  return undefined
 }
 
 /**

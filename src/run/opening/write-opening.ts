@@ -11,8 +11,10 @@ import { inheritSites } from '../checkpoint/earlier-sites.ts'
 import { inheritExpert } from '../checkpoint/expert-file.ts'
 import { inheritLocalState } from '../checkpoint/inherit-local-state.ts'
 import { inheritPrivacy, openPrivacy } from '../checkpoint/privacy-file.ts'
-import { replaceRun } from '../checkpoint/replace-run.ts'
+import { earlierInDraft, replaceRun } from '../checkpoint/replace-run.ts'
 import { openDirectory, type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
+import { readRecordedSharing, recordSharing, type SharedWith } from '../checkpoint/sharing.ts'
+import { storedRounds, writeAdopted } from '../checkpoint/stored-rounds.ts'
 import { type Continuation, changesOf, stateFor } from '../checkpoint/successor.ts'
 import { readPersonalDetails, writePersonalDetails } from '../own-data/details-record.ts'
 import { runId } from '../specification/run-id.ts'
@@ -51,20 +53,24 @@ async function writeExtension({ directory, specification, last }: Extension): Pr
 }
 
 async function writeRound(
-  { directory, specification, last, start, isMoved }: NextRound,
+  { directory, specification, last, start, isMoved, withheldFor }: NextRound,
   { privacy, announced }: WriteInit,
 ): Promise<Continuation> {
   await using locks = new AsyncDisposableStack()
   const paths = runPaths(directory)
   for (const each of new Set([paths.root, last.directory])) await openDirectory(each, locks)
   const source = runPaths(last.directory)
-  const { state } = (await deliveredState(start.directory, start.run))!
+  const state = start && (await deliveredState(start.directory, start.run))!.state
   await openPrivacy(source, privacy)
   const history = await readHistory(last.directory)
   const archive = await replaceRun(paths, specification, async next => {
-    await inheritSite(source, state, next)
+    await inheritSite(source, state ?? {}, next)
     await inheritRevocations([paths, source], next, runId(specification), announced?.removed)
-    if (isMoved) return
+    // The current model is announced and handed to enrolled sites, so one that must stay at home cannot be it.
+    if (!start && (withheldFor || !history.current))
+      await writeAdopted(next.root, { model: null, round: specification.round! - 1 })
+    if (withheldFor) await withholdRounds(paths.root, next.root, withheldFor)
+    if (!start || !state || isMoved) return
     const first = stateFor(state, start.specification, specification)
     const { path: checkpoint } = await writeCheckpoint(next.checkpoints, first, { keep: 1 })
     // `--weights` may name a round of a copy of the directory, which this one no longer stores.
@@ -73,17 +79,26 @@ async function writeRound(
   })
   return {
     run: last.run,
-    step: state.step,
-    changes: changesOf(start.specification, specification),
+    step: state?.step ?? 0,
+    changes: changesOf((start ?? last).specification, specification),
     round: specification.round,
-    from: start.directory === last.directory ? undefined : start.round,
+    from: start?.directory === last.directory ? undefined : start?.round,
     earlier: source.root === paths.root ? archive : source.root,
     ...(isMoved && { hasOtherBase: true }),
+    ...(!start && { startsOver: true }),
+  }
+}
+
+/** Records the audience of a directory's earlier models beside each, as the directory's own is about to widen. */
+async function withholdRounds(root: string, draft: string, audience: SharedWith): Promise<void> {
+  for (const { directory } of await storedRounds(root)) {
+    const folder = directory === root ? earlierInDraft(draft) : directory
+    if (!(await readRecordedSharing(folder))) await recordSharing(folder, audience)
   }
 }
 
 /** Makes the founder the same site in the next run, with the same identity, spent privacy budget and records. */
-async function inheritSite(paths: RunPaths, state: PagedCheckpoint, to: RunPaths): Promise<void> {
+async function inheritSite(paths: RunPaths, state: Pick<PagedCheckpoint, 'progress'>, to: RunPaths): Promise<void> {
   try {
     if (existsSync(paths.identity)) await copyFile(paths.identity, to.identity)
     await inheritPrivacy(paths, to)

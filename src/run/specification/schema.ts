@@ -222,7 +222,8 @@ export const specificationSchema = z
           .max(MOST_ANCESTORS)
           .optional()
           .register(keyDocumentation, {
-            description: 'After a trial or an undoing: the runs that the model descends from.',
+            description:
+              'After a trial or an undoing: the runs that the model descends from. Empty after `--start-over`.',
           }),
         siteExpert: z.boolean().optional().register(keyDocumentation, {
           description: "It began, without peers, from weights that hold a site's expert.",

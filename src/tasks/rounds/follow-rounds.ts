@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { isErrorCode, MurmurError, messageOf, usage } from '../../core/errors.ts'
 import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { readService, type Service, writeService } from '../../peer/rounds/in-service.ts'
-import { ancestorsOf, isPassedOver, readHistory } from '../../run/checkpoint/ancestors.ts'
+import { ancestorsOf, isPassedOver, readHistory, startsOver } from '../../run/checkpoint/ancestors.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { currentRound, type FinishedRound, hasFinished, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { readDataRecord } from '../../run/own-data/data-record.ts'
@@ -141,7 +141,9 @@ export async function serviceToCompare(
   const serving = found && history.rounds.findLast(({ model }) => model === found.serving)
   // A trial that the site's user has chosen with `murmur use` was never adopted, so it was not undone either.
   const isChosen = serving?.specification.origin?.trial && found?.serving !== found?.considered
-  if (found && (!serving || isChosen || !isPassedOver(serving, current, history))) return found
+  // A round that has started over has no ancestor to be checked against, and may have gone wrong like any other.
+  const isLaterStart = serving && startsOver(current.specification) && current.round > serving.round
+  if (found && (!serving || isChosen || isLaterStart || !isPassedOver(serving, current, history))) return found
   const failed = found?.failed ?? []
   const { model } =
     ancestorsOf(current.specification, history)

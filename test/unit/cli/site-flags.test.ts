@@ -83,6 +83,8 @@ const OF_PEER: Record<string, Effect> = {
   '--watts=90': { watts: 90 },
   '--min-sites=3': { minSites: 3 },
   '--trial': { trial: true },
+  '--start-over': { startOver: true },
+  '--no-start-over': { startOver: false },
   '--public': { public: true },
   '--share-model': { shareModel: true },
   '--accept-exposure': { acceptExposure: true },

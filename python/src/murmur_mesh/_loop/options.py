@@ -85,6 +85,8 @@ class Options(TypedDict, total=False):
     wait_timeout: str
     min_sites: int
     trial: bool
+    start_over: bool
+    """True begins a round from the script's own model, with the same directory, key and sites."""
     keep_rounds: int
     health: str | int
     linger: float

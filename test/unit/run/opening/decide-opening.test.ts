@@ -1,5 +1,6 @@
 import test from 'ava'
 import type { MurmurError } from '../../../../src/core/errors.ts'
+import { startsOver } from '../../../../src/run/checkpoint/ancestors.ts'
 import { hasFinished } from '../../../../src/run/checkpoint/stored-rounds.ts'
 import { decideOpening } from '../../../../src/run/opening/decide-opening.ts'
 import type { DirectoryContents, HeldRun, StartRequest } from '../../../../src/run/opening/read-directory.ts'
@@ -43,6 +44,24 @@ const otherFiles = { ...files('other', '/data/b.txt'), hasOtherPaths: true }
 const round = (number: number) => ({ asked: { ...settings(), round: number } })
 const longer = { asked: settings('steps: 200') }
 
+const slower = { asked: settings('steps: 100\noptimizer: {learningRate: 0.001}') }
+const doubtful = (steps: number): DirectoryContents => ({ ...holding(steps), doubtful: ['runs/a'] })
+const rehearsed = (steps: number) => holding(steps, { sharedWith: 'nobody' })
+const RATE_QUESTION = /^ANSWER_NEEDED: .* to 0.001.*add --start-over; if not, add --no-start-over$/
+const ANEW = 'round (round 2) in runs/a, anew'
+
+/** A directory whose round 2 has started over. */
+function startedOver(steps: number): DirectoryContents {
+  const specification = { ...settings(), parent: runId(settings()), round: 2, origin: { descent: [] } }
+  return holding(steps, { round: 2, specification })
+}
+
+function withoutCurrent(contents: DirectoryContents, undone = 0): DirectoryContents {
+  return { ...contents, history: { ...contents.history, current: undefined, undone } }
+}
+
+const tried = withoutCurrent(holding(100, { specification: { ...settings(), origin: { trial: true } } }))
+
 const TABLE: [situation: string, DirectoryContents, Partial<StartRequest>, outcome: string | RegExp][] = [
   ['an empty directory', empty, {}, 'new (round 1) in runs/a'],
   ['a run that never trained, and other settings', holding(0), longer, 'new (round 1) in runs/a'],
@@ -67,14 +86,39 @@ const TABLE: [situation: string, DirectoryContents, Partial<StartRequest>, outco
     otherFiles,
     /^ANSWER_NEEDED: .*a model of other data.*--round 2/,
   ],
-  ['inviting to a run that finished alone', holding(100, { sharedWith: 'nobody' }), {}, /^ANSWER_NEEDED: .*--round 2/],
+  ['after a rehearsal', rehearsed(100), {}, /^ANSWER_NEEDED: .*add --start-over; if not, add --share-model$/],
+  ['after a rehearsal, afresh', rehearsed(50), { startOver: true }, ANEW],
+  ['after a rehearsal, from its model', rehearsed(100), { ...longer, shareModel: true }, 'round (round 2) in runs/a'],
+  ['after half a rehearsal, from its model', rehearsed(50), { shareModel: true }, 'round (round 2) in runs/a'],
+  ['another rate, halfway', doubtful(50), slower, RATE_QUESTION],
+  ['another rate, finished', doubtful(100), slower, RATE_QUESTION],
+  ['another rate in the next round', doubtful(100), { ...slower, nextRound: true }, RATE_QUESTION],
+  ['another rate after a clear gain', holding(100), { ...slower, nextRound: true }, 'round (round 2) in runs/a'],
+  ['another rate, going on halfway', doubtful(50), { ...slower, startOver: false }, 'extend (round 1) in runs/a-2'],
+  ['another rate, going on at the end', doubtful(100), { ...slower, startOver: false }, 'round (round 2) in runs/a'],
+  ['another rate, starting over', doubtful(100), { ...slower, startOver: true }, ANEW],
+  ['starting over with another seed', holding(50), { asked: settings('steps: 100\nseed: 1'), startOver: true }, ANEW],
+  ['starting over in an empty directory', empty, { startOver: true }, 'new (round 1) in runs/a'],
+  ['starting over, repeated', startedOver(50), { startOver: true }, 'resume (round 2) in runs/a, anew'],
+  ['starting over, repeated before a checkpoint', startedOver(0), {}, 'resume (round 2) in runs/a, anew'],
+  ['starting over, corrected before a checkpoint', startedOver(0), slower, 'round (round 3) in runs/a, anew'],
+  [
+    'starting over without the first weights',
+    { ...holding(100), firstWeights: 'gpt2' },
+    { ...slower, startOver: true },
+    /^USAGE: .*began with gpt2.*--weights/,
+  ],
+  ['starting over from a round', holding(100), { startOver: true, from: 'runs/a/rounds/1' }, /^USAGE: --start-over/],
+  ['after round 1 was undone', withoutCurrent(doubtful(100), 1), slower, ANEW],
+  ['a second trial of a first round', tried, { ...slower, nextRound: true, trial: true }, `${ANEW}, trial`],
   ['a wider audience', holding(50), { sharedWith: 'anyone' }, /^ANSWER_NEEDED: .*--share-model/],
   ['a wider audience, agreed', holding(50), { sharedWith: 'anyone', shareModel: true }, 'resume (round 1) in runs/a'],
   ['another seed', holding(50), { asked: settings('steps: 100\nseed: 1') }, /^RUN_MISMATCH: .*seed 0 -> 1/],
   ['fewer steps than are done', holding(50), { asked: settings('steps: 40') }, /^RUN_MISMATCH: .*finished 50 steps/],
   ['a round is skipped', holding(100), round(3), /^RUN_MISMATCH: .*--round must be 1 to resume it or 2/],
   ['--round 2 without a model', empty, round(2), /^RUN_MISMATCH: .*no model to begin round 2/],
-  ['--trial without a model', empty, { trial: true }, /^RUN_MISMATCH: .*no finished round/],
+  ['--trial without a model', empty, { trial: true }, 'new (round 1) in runs/a, trial'],
+  ['--trial for a run that only has invitations', holding(0), { trial: true }, 'new (round 1) in runs/a, trial'],
   ['--trial without a round', holding(50), { trial: true }, /^USAGE: --trial needs a round/],
   ['other weights for a stored run', { ...holding(50), ...foreign }, {}, /^USAGE: .*did not begin with other.gguf/],
   ['other weights for a later round', { ...holding(100), ...foreign }, round(2), /^USAGE: A later round starts/],
@@ -84,7 +128,8 @@ function outcomeOf(contents: DirectoryContents, more: Partial<StartRequest>): st
   const request: StartRequest = { asked: settings(), ...files('first'), hasOtherPaths: false, sharedWith: 'invited' }
   try {
     const { kind, directory, specification } = decideOpening(contents, { ...request, ...more })
-    return `${kind} (round ${specification.round ?? 1}) in ${directory}`
+    const marks = `${startsOver(specification) ? ', anew' : ''}${specification.origin?.trial ? ', trial' : ''}`
+    return `${kind} (round ${specification.round ?? 1}) in ${directory}${marks}`
   } catch (error) {
     return `${(error as MurmurError).code}: ${(error as MurmurError).message}`
   }
