@@ -4,6 +4,9 @@ const NOUNS = {
   card: ['card number', 'card numbers'],
   account: ['account or ID number', 'account or ID numbers'],
   key: ['secret key', 'secret keys'],
+  password: ['password or PIN', 'passwords or PINs'],
+  birthdate: ['date of birth', 'dates of birth'],
+  address: ['postal address', 'postal addresses'],
   name: ['name', 'names'],
   number: ['other long number', 'other long numbers'],
 } as const

@@ -1,5 +1,6 @@
 import { findMail, findNumbers } from './contact-patterns.ts'
 import type { Finder, Finding } from './finding.ts'
+import { findLabelled } from './labelled-values.ts'
 import { listedNames } from './names.ts'
 import { findKeys } from './secret-keys.ts'
 
@@ -21,7 +22,8 @@ export class PersonalData {
   readonly #keepKinds: readonly string[]
 
   constructor(names: readonly string[], { finders = [], keep = [], keepKinds = [] }: PersonalDataInit = {}) {
-    this.#finders = [...finders, findKeys, findMail, findNumbers, ...(names.length > 0 ? [listedNames(names)] : [])]
+    const listed = names.length > 0 ? [listedNames(names)] : []
+    this.#finders = [...finders, findKeys, findMail, findLabelled, findNumbers, ...listed]
     this.#keep = new Set(keep.map(plain))
     this.#keepKinds = keepKinds
   }

@@ -160,3 +160,33 @@ test('an IBAN in small letters is found without the words around it, also where 
   for (const rest of ['aa0b9c0d1e2f3a4b5c6d7e8f9a0b', ' with some more text'])
     t.deepEqual(Array.from({ length: 100 }, (_, i) => found(`de${String(i).padStart(2, '0')}${rest}`)).flat(), [])
 })
+
+test('a value after its label is a detail', t => {
+  const cases = {
+    'Your new password is Summer2003!': ['password Summer2003!'],
+    'login admin, password: hunter, thanks': ['password hunter'],
+    'I changed the password to "sunshine".': ['password sunshine'],
+    '{"db_password": "Passw0rd", "pin": 4711}': ['password Passw0rd', 'password 4711'],
+    'The PIN for my card is 0815.': ['password 0815'],
+    'DOB 3/4/61, born on March 4th, 1961': ['birthdate 3/4/61', 'birthdate March 4th, 1961'],
+    'Patient: Jane Doe, date of birth: 1961-03-04, address: 4 Example Street, Exampletown, ward: 7': [
+      'name Jane Doe',
+      'birthdate 1961-03-04',
+      'address 4 Example Street, Exampletown',
+    ],
+    'My address is 12 St. Mary Road, Leeds. Please hurry.': ['address 12 St. Mary Road, Leeds'],
+    'Anschrift: Hauptstr. 5, 10115 Berlin\nDanke': ['address Hauptstr. 5, 10115 Berlin'],
+  }
+  for (const [text, details] of Object.entries(cases)) t.deepEqual(found(text), details, text)
+})
+
+test('a label without a value is no detail', t => {
+  const texts = [
+    'My password is wrong, and my PIN is blocked. I typed the PIN 3 times!',
+    'Set the password to 12-character strings. password: [password], password = input(), password: string',
+    'How do I change my address to a new one? The address is not right. IP address: 10 hops away',
+    'Her birthday is in 3 days, and he was born in 1961.',
+    'Patient: Good Morning, doctor',
+  ]
+  for (const text of texts) t.deepEqual(found(text), [], text)
+})
