@@ -23,7 +23,7 @@ export type ErrorCode =
   | 'RUN_MISMATCH' // the run differs from the expected one, or from the one in the run directory
   | 'TERMS_REFUSED' // the run's settings are not those that this site agreed to
   | 'PRIVACY_SPENT' // earlier rounds left too little of the privacy budget for this one
-  | 'ANSWER_NEEDED' // only the user can decide how to go on; `details.flag` says yes to `details.question`
+  | 'ANSWER_NEEDED' // only the user can decide how to go on; `details.flag` says yes to `details.question`, and `details.more` has any others
   | 'SITE_MISSING' // the run has ended and its model is saved, but lacks the sites of `details.missing`
   | 'PROTOCOL_MISMATCH' // the other peer uses another protocol version
   | 'STATE_UNAVAILABLE' // no live peer could transfer its parameters

@@ -13,18 +13,25 @@ export interface Question {
 }
 
 /**
- * Returns the error that stops a command to ask. At a terminal the command line asks, and repeats the command with the
- * flag. So throw it before anything is changed or sent, and let the run directory remember the answer.
+ * Returns the error that stops a command to ask. At a terminal the command line asks each question, and repeats the command
+ * with their flags. So throw it before anything is changed or sent, and let the run directory remember the answers.
  */
-export function answerNeeded(asked: Question): MurmurError {
-  const { situation, question, flag, otherwise } = asked
+export function answerNeeded(...questions: Question[]): MurmurError {
+  const lines = questions.map(
+    ({ situation, question, flag, otherwise }) =>
+      `${situation} ${question} If so, add ${flag}${otherwise ? `; if not, add ${otherwise}` : ''}`,
+  )
+  const [first, ...more] = questions
   return new MurmurError({
     code: 'ANSWER_NEEDED',
-    message: `${situation} ${question} If so, add ${flag}${otherwise ? `; if not, add ${otherwise}` : ''}`,
-    details: { ...asked },
+    message: lines.join('. '),
+    details: { ...first, ...(more.length > 0 && { more }) },
   })
 }
 
-export function questionOf(error: unknown): Question | undefined {
-  return isErrorCode(error, 'ANSWER_NEEDED') ? (error.details as unknown as Question) : undefined
+/** Returns the questions of an error, which are none unless it is `ANSWER_NEEDED`. */
+export function questionsOf(error: unknown): Question[] {
+  if (!isErrorCode(error, 'ANSWER_NEEDED')) return []
+  const { more = [], ...first } = error.details as unknown as Question & { more?: Question[] }
+  return [first, ...more]
 }

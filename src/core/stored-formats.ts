@@ -15,6 +15,7 @@ export const FORMAT_VERSIONS = {
   cell: 1,
   checkpoint: 3,
   comparison: 1,
+  consent: 1,
   conversion: 1,
   'earlier-sites': 1,
   enrolled: 1,

@@ -15,15 +15,16 @@ import { lineageOf } from '../run/checkpoint/ancestors.ts'
 import { listCheckpoints } from '../run/checkpoint/checkpoint.ts'
 import { completeReplacement } from '../run/checkpoint/replace-run.ts'
 import { openDirectory, type RunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
-import { confirmSharing, readSharing, recordSharing, type SharingInit } from '../run/checkpoint/sharing.ts'
+import { recordSharing } from '../run/checkpoint/sharing.ts'
 import { readRound } from '../run/checkpoint/stored-rounds.ts'
 import { markMaskedRun, migrateMaskedRuns } from '../run/migrations/masked-run.ts'
 import { storeRouter } from '../run/model/run-router.ts'
 import type { FirstWeights } from '../run/opening/first-weights.ts'
 import { openOwnRun } from '../run/opening/open-own-run.ts'
 import type { RoundRequest, StartRequest } from '../run/opening/read-directory.ts'
-import { confirmRedaction } from '../run/own-data/confirm-redaction.ts'
+import { withOwnAnswer } from '../run/own-data/confirm-exposure.ts'
 import { confirmExtension, recordData } from '../run/own-data/confirm-text.ts'
+import type { Answers } from '../run/own-data/consent-gate.ts'
 import { dataFingerprint } from '../run/own-data/data-fingerprint.ts'
 import type { FounderInit } from '../run/own-data/founder-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
@@ -42,12 +43,14 @@ import { rulesOf } from './member/rules.ts'
 import { type Announcement, readAnnouncement } from './rounds/announcement.ts'
 import type { Announcer } from './rounds/announcer.ts'
 import { bindSite } from './rounds/bind-site.ts'
+import { confirmJoining } from './rounds/confirm-joining.ts'
 import { enrol, isEnrolled, isStanding, readEnrolment, requireStaying } from './rounds/enrolment.ts'
 import { followRun, joinerDirectory } from './rounds/follow-run.ts'
 import { leadRound, prepareToLead } from './rounds/lead-round.ts'
 import { startAnnouncer } from './rounds/organize.ts'
 import { pruneRounds } from './rounds/prune-rounds.ts'
 import type { SiteOptions } from './rounds/site-options.ts'
+import { keyText } from './rounds/terms.ts'
 import { runPeer } from './run-peer.ts'
 import { type HostingInit, openHosting } from './shards/placement/hosted-experts.ts'
 import { chooseShard } from './shards/placement/hosted-shard.ts'
@@ -64,7 +67,7 @@ export interface LaunchInit
     HostingInit,
     TransportInit,
     Pick<FounderInit, 'isStored'>,
-    Pick<SharingInit, 'shareModel'> {
+    Pick<Answers, 'keepsDetails' | 'shareModel'> {
   /** The run directory. It is created if it is missing, and continued if it holds the same run. */
   directory: string
   network: NetworkInit
@@ -83,7 +86,7 @@ export interface LaunchInit
   chosen?: SiteOptions | undefined
 }
 
-export interface StartInit extends LaunchInit, RoundRequest {
+export interface StartInit extends LaunchInit, RoundRequest, Pick<Answers, 'shareSettings'> {
   /** The number of earlier rounds that the organizer of announced rounds retains on disk. @default 13 */
   keepRounds?: number | undefined
   /** Whether everybody who knows the run's id may join. @default false: only with an invitation */
@@ -127,7 +130,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const isFirst = init.nextRound || (init.network.bootstrap.length === 0 && init.runKey === undefined)
   // Such a run may get a random id: its joiners and enrolled sites are told the id, and need not compute it.
   const isUnique = init.nextRound || isEnrolled(paths) || (!init.public && init.runKey === undefined)
-  const site = await bindSite(paths, init, resources)
+  const site = await bindSite(paths, withOwnAnswer(init), resources)
   init = site.init
   await completeReplacement(paths.root)
   await migrateMaskedRuns(paths.root, init)
@@ -256,9 +259,11 @@ export async function createRun(
     | 'tokenizerFolder'
     | 'runKey'
     | 'migrate'
-    | 'shareModel'
-    | 'startOver'
     | 'external'
+    | 'keepsDetails'
+    | 'shareModel'
+    | 'shareSettings'
+    | 'startOver'
   >,
   signal: AbortSignal,
 ): Promise<string> {
@@ -294,7 +299,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   await completeReplacement(path)
   await migrateMaskedRuns(path, init)
   const directory = await openDirectory(path, resources)
-  const site = await bindSite(directory.paths, init, resources)
+  const site = await bindSite(directory.paths, withOwnAnswer(init), resources)
   init = site.init
   const bootstrap = [...init.network.bootstrap, ...introducersOf(invitation)]
   const { ticket } = invitation
@@ -328,15 +333,14 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const present = await readRound(directory.paths.root)
   if (present && specification.round === present.specification.round && lineageOf(specification).includes(present.run))
     await confirmExtension(present, files, reads)
-  // Whether a joiner's model may go on into a public run is for its terms to say.
-  if (present && [runId(specification), ...lineageOf(specification)].includes(present.run))
-    confirmSharing(path, await readSharing(path), { ...init, sharedWith: 'invited' })
-  await confirmRedaction(specification.data, files, signal)
+  const offered = { specification, key: keyText(terms.key) }
+  const remember = await confirmJoining(path, offered, { ...init, ...consent, files, fingerprint }, signal)
   const continues = await followRun(directory.paths, specification, terms)
   const { round } = (await readAnnouncement(directory.paths)) ?? {}
   const minSites = round?.run === runId(specification) ? round.minimum : undefined
   await directory.claim(specification)
   await recordSharing(path, ticket ? 'invited' : 'anyone')
+  await remember()
   await markMaskedRun(path, specification)
   await site.save()
   const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint }, reads)

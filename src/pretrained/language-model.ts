@@ -5,12 +5,12 @@ import type { SequenceModel } from '../compute/models/model.ts'
 import type { ModelConfig } from '../compute/models/registry.ts'
 import type { SoftPrompt } from '../compute/models/soft-prompt.ts'
 import type { ParameterLayout } from '../core/model/layout.ts'
-import type { MayHoldExpert } from './expert-mark.ts'
 import type { GenerationSettings } from './generation-settings.ts'
 import { invalidModel } from './invalid-model.ts'
+import type { ModelMarks } from './model-marks.ts'
 
 /** A model that continues text, with its weights, tokenizer and chat template, in whichever format it was stored. */
-export interface LanguageModel extends MayHoldExpert {
+export interface LanguageModel extends ModelMarks {
   /** The name by which clients ask for the model. */
   readonly name: string
   readonly settings: ModelConfig

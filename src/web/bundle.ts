@@ -1,7 +1,7 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { build, stop } from 'esbuild'
+import { build, type Plugin, stop } from 'esbuild'
 import { brotli } from './server/packed-file.ts'
 import { RUNTIME_PATHS } from './server/runtime-paths.ts'
 
@@ -17,15 +17,46 @@ const ENTRIES = {
 }
 
 /**
+ * The detector of personal details, which only a volunteer with files loads. It is bundled by itself, because sharing
+ * modules with it would cut what every page loads into more pieces, which compress worse.
+ */
+const APART = { 'file-questions': './peer/file-questions.ts' }
+
+const leaveApart: Plugin = {
+  name: 'leave-apart',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^\.\/file-questions\.ts$/ }, () => ({ path: './file-questions.js', external: true })),
+}
+
+/** secretlint imports `node:path` only to name the file of a key, and murmur gives it no file. */
+const secretlintWithoutPath: Plugin = {
+  name: 'secretlint-without-path',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^node:path$/ }, ({ importer, path }) =>
+      importer.includes('@secretlint') ? { path, namespace: 'empty' } : undefined,
+    )
+    onLoad({ filter: /./, namespace: 'empty' }, () => ({ contents: 'export default {}' }))
+  },
+}
+
+/**
  * Everything that browsers run, by its path below the page. package.json's `browser` names what replaces the parts of the source that
  * need Node; anything else of Node fails here.
  * @param more entries by name, with absolute paths
  */
 export async function bundle(more: Readonly<Record<string, string>> = {}): Promise<ReadonlyMap<string, Uint8Array>> {
+  const parts = await Promise.all([
+    bundleOf({ ...ENTRIES, ...more }, leaveApart),
+    bundleOf(APART, secretlintWithoutPath),
+  ])
+  return new Map(parts.flat())
+}
+
+async function bundleOf(entryPoints: Record<string, string>, plugin: Plugin): Promise<[string, Uint8Array][]> {
   const folder = dirname(fileURLToPath(import.meta.url))
   const { outputFiles } = await build({
     absWorkingDir: folder,
-    entryPoints: { ...ENTRIES, ...more },
+    entryPoints,
     outdir: folder,
     write: false,
     bundle: true,
@@ -34,10 +65,11 @@ export async function bundle(more: Readonly<Record<string, string>> = {}): Promi
     format: 'esm',
     platform: 'browser',
     target: 'es2024',
+    plugins: [plugin],
     logLevel: 'silent',
     conditions: ['onnxruntime-web-use-extern-wasm'],
   })
-  return new Map(outputFiles.map(({ path, contents }) => [path.slice(folder.length), contents]))
+  return outputFiles.map(({ path, contents }) => [path.slice(folder.length), contents])
 }
 
 /**

@@ -112,8 +112,8 @@ test.serial('no command offers a marked file to other peers until its user agree
   ]
   for (const offer of offers) await t.throwsAsync(murmur(...offer), refusal, `${offer}`)
   t.false(existsSync(at('next/run.yaml')))
-  await murmur(...start, '--weights', at('peft'), '--share-expert', '--linger', '0')
-  await murmur(...start, '--weights', at('plain-peft'), '-d', at('plain-next'), '--linger', '0')
+  await murmur(...start, '--weights', at('peft'), '--share-expert', '--share-model', '--linger', '0')
+  await murmur(...start, '--weights', at('plain-peft'), '-d', at('plain-next'), '--share-model', '--linger', '0')
 })
 
 test.serial('a run that began alone from a marked file remembers that, also in its next round', async t => {

@@ -179,6 +179,29 @@ inBrowser('the statement follows the files and the choice to share their scores,
   t.true((await heard('join')).settings.sharesScores)
 })
 
+inBrowser('a volunteer agrees to the details that were shown, and not to those of files added later', async t => {
+  const { page, say, heard } = await stage(t)
+  const pick = (name: string) =>
+    page.locator('#pick').setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from('PIN 4711') })
+  const box = page.getByLabel('all the same')
+  await heard('look')
+  await say(...ready)
+  await pick('a.txt')
+  await page.locator('#files li').waitFor()
+  await page.getByRole('button', { name: 'Start training' }).click()
+  t.false((await heard('join')).settings.acceptsExposure)
+  await say({ type: 'failed', error: { code: 'ANSWER_NEEDED', message: '', details: { situation: 'It has a PIN.' } } })
+  await page.getByText('It has a PIN. Remove the files').waitFor()
+  await heard('look', 2)
+  await say(...ready)
+  await box.check()
+  await page.getByRole('button', { name: 'Start training' }).click()
+  t.true((await heard('join', 2)).settings.acceptsExposure)
+  await pick('b.txt')
+  await box.waitFor({ state: 'hidden' })
+  t.false(await box.isChecked())
+})
+
 inBrowser('a lost cookie and a link that has ended are named', async t => {
   const { page, heard } = await stage(t)
   await heard('look')

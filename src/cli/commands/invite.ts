@@ -10,7 +10,7 @@ import { duration, peerId } from '../options/arguments.ts'
 import { addressOption } from '../options/network-options.ts'
 import { dataOption, modelOption, validationOption } from '../options/path-options.ts'
 import { addMigrateOption } from '../options/peer-options.ts'
-import { addRedactionOptions, shareModelOption } from '../options/privacy-options.ts'
+import { addRedactionOptions, shareModelOption, shareSettingsOption } from '../options/privacy-options.ts'
 import { addStartOverOptions } from '../options/round-options.ts'
 import { addSettingOptions, overridesOf, type SettingOptions, withSettings } from '../options/setting-options.ts'
 import { noteReach } from '../results/reach-note.ts'
@@ -26,6 +26,7 @@ interface InviteOptions extends SettingOptions, Omit<StartOptions, keyof RunSett
   migrate?: boolean
   shareModel?: boolean
   startOver?: boolean
+  shareSettings?: boolean
 }
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
@@ -66,6 +67,7 @@ export function addInvite(program: Command, run: Runner): void {
     .addOption(validationOption())
     .addOption(modelOption())
     .addOption(shareModelOption())
+    .addOption(shareSettingsOption())
   addSettingOptions(addRedactionOptions(addMigrateOption(addStartOverOptions(command)))).action(run(invite))
 }
 
@@ -109,9 +111,10 @@ async function createPlannedRun(
   const { prepareStart } = await import('../../tasks/data/prepare-run.ts')
   const { createRun } = await import('../../peer/launch.ts')
   const { identified, own } = await prepareStart(context, path, withSettings(options), readSecret('MURMUR_RUN_KEY'))
+  const { migrate, shareModel, shareSettings, startOver, redact } = options
   return await createRun(
     identified,
-    { ...own, migrate: options.migrate, shareModel: options.shareModel, startOver: options.startOver },
+    { ...own, migrate, shareModel, shareSettings, startOver, keepsDetails: redact === false },
     context.signal,
   )
 }

@@ -13,7 +13,7 @@ export function addRounds(program: Command, run: Runner): void {
     name: 'accept',
     summary: 'Agree to the settings that this site has refused',
     description:
-      'A site refuses a round that protects its data less, or uses it differently, than the settings that it first joined with. `murmur status` shows the difference. After this command, repeat `murmur join`; a site with --stay joins by itself.',
+      "A site refuses a round that protects its data less, or uses it differently, than the settings that it first joined with. With --stay, it also stays out for personal details that its --no-redact did not cover. `murmur status` or the site's log shows the difference. After this command, repeat `murmur join`; a site with --stay joins by itself.",
     examples: [['murmur accept runs/plant', 'Agree to what the site in runs/plant last refused']],
   })
     .argument('<directory>', "This site's run directory")
@@ -50,9 +50,12 @@ export function addRounds(program: Command, run: Runner): void {
 }
 
 async function accept({ output }: CommandContext, _: object, directory: string): Promise<void> {
-  const { acceptTerms, objectionText } = await import('../../peer/rounds/terms.ts')
-  const accepted = await acceptTerms(directory)
-  output.result({ accepted }, () => `Accepted ${accepted.map(objectionText).join(', and ')}`)
+  const { acceptTerms, objectionText, readTerms } = await import('../../peer/rounds/terms.ts')
+  const { acceptPending } = await import('../../run/own-data/consent-record.ts')
+  const details = await acceptPending(directory)
+  const accepted = details && !(await readTerms(directory)).refused ? [] : await acceptTerms(directory)
+  const texts = [...accepted.map(objectionText), ...(details ? [`training without placeholders. ${details}`] : [])]
+  output.result({ accepted, details }, () => `Accepted ${texts.join(', and ')}`)
 }
 
 async function adopt(

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { commandName } from '../../core/command-name.ts'
+import { narrowest, type SharedWith } from '../../core/model/audience.ts'
 import { formatBytes, formatCount } from '../../tasks/format.ts'
 import { dataOption, modelOption } from '../options/path-options.ts'
 import type { CommandContext } from '../terminal/context.ts'
@@ -46,7 +47,7 @@ async function snapshot(context: CommandContext, options: SnapshotOptions, place
   const name = `snapshot-${runId(specification).slice(0, 8)}-${state.step}`
   const directory = options.directory ?? join('runs', name)
   requireNew(directory)
-  const { run, bytes } = await writeSnapshot(directory, taken)
+  const { run, bytes } = await writeSnapshot(directory, taken, await audienceOf(first, peers))
   const optimizer = Object.keys(state.optimizer).length > 0
   const data = dataFiles(specification).length > 0 ? ' --data <your files>' : ''
   const parameters = state.parameters.length
@@ -56,4 +57,12 @@ async function snapshot(context: CommandContext, options: SnapshotOptions, place
       `To start a swarm from it: ${commandName()} start ${join(directory, 'run.yaml')} --directory ${directory}${data}`,
     ].join('\n'),
   )
+}
+
+/** Returns who has had the model of a swarm, or of its peers' run directories. */
+async function audienceOf(place: string, peers: readonly string[]): Promise<SharedWith> {
+  const { isInvitation, parseInvitation } = await import('../../run/access/invitation.ts')
+  const { readSharing } = await import('../../run/checkpoint/sharing.ts')
+  if (isInvitation(place)) return parseInvitation(place).ticket ? 'invited' : 'anyone'
+  return narrowest(...(await Promise.all(peers.map(async peer => (await readSharing(peer)) ?? 'nobody'))))
 }

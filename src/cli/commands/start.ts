@@ -88,6 +88,8 @@ async function start(
           admission,
           weights,
           shareExpert: options.shareExpert,
+          // `own` may hold an earlier start's choice, which is no answer about new details.
+          keepsDetails: options.redact === false,
           name,
           chosen,
           ...hooks,

@@ -20,7 +20,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   'Training with other sites': 'wait-for wait-timeout linger allow-missing no-train no-final-mean quantize:invite',
   Rounds: 'start-over no-start-over min-sites trial join:stay join:run keep-rounds follow serve:validation',
   'Access and privacy':
-    'public allow deny redact no-redact redact-names redact-rules secure privacy share-model accept-exposure share-expert share-metrics no-share-metrics moments',
+    'public allow deny redact no-redact redact-names redact-rules secure privacy share-model share-settings accept-exposure share-expert share-metrics no-share-metrics moments',
   Compute:
     'backend threads strict precision micro-batches memory evaluate:weights generate:weights serve:weights lend:weights',
   'Peers to plan for': 'plan:peers plan:speeds plan:memory plan:bandwidth plan:latency',

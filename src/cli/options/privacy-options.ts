@@ -1,7 +1,10 @@
 import { type Command, Option } from 'commander'
 
 export const shareModelOption = (): Option =>
-  new Option('--share-model', "Let the directory's model go to a wider audience than it had; asked at a terminal")
+  new Option('--share-model', 'Let a model go to a wider audience than it had; asked at a terminal')
+
+export const shareSettingsOption = (): Option =>
+  new Option('--share-settings', "Send the run's settings although they hold personal details; asked at a terminal")
 
 export const acceptExposureOption = (): Option =>
   new Option(
@@ -19,8 +22,11 @@ export function addRedactionOptions(command: Command): Command {
   command
     .option(
       '--redact',
-      'Replace e-mail addresses, long numbers and secret keys in your data by placeholders; a run directory remembers this',
+      'Replace addresses, long numbers, passwords and secret keys in your data by placeholders; a run directory remembers this',
     )
-    .option('--no-redact', 'Train on the personal details in your data as they are; a run directory remembers this too')
+    .option(
+      '--no-redact',
+      'Train on the personal details that your data holds now; a run directory remembers them, and asks about new ones',
+    )
   return addRuleOptions(command)
 }

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander'
 import { integer } from './arguments.ts'
+import { shareSettingsOption } from './privacy-options.ts'
 
 /** The options of the organizer of a round, which is one run in a series that enrolled sites train. */
 export interface LeadOptions {
@@ -36,6 +37,7 @@ export function addLeadOptions(command: Command): Command {
       integer(1),
     )
     .option('--trial', "Do not use this round's model until `murmur adopt` chooses it")
+    .addOption(shareSettingsOption())
     .addOption(keepRoundsOption())
 }
 

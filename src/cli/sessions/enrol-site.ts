@@ -1,3 +1,4 @@
+import type { DistinctDetail } from '../../compute/data/personal/distinct-details.ts'
 import { isErrorCode, MurmurError, usage } from '../../core/errors.ts'
 import { tryLock } from '../../core/files/file-lock.ts'
 import { makeRunFolder } from '../../core/files/run-folder.ts'
@@ -10,10 +11,12 @@ import type { Invitation } from '../../run/access/invitation.ts'
 import { readRunKey } from '../../run/access/run-key.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
-import { confirmSharing, readSharing, recordSharing } from '../../run/checkpoint/sharing.ts'
+import { readSharing, recordSharing } from '../../run/checkpoint/sharing.ts'
 import { migrateMaskedRuns } from '../../run/migrations/masked-run.ts'
-import { confirmRedaction } from '../../run/own-data/confirm-redaction.ts'
+import { confirmExposure } from '../../run/own-data/confirm-exposure.ts'
+import { readConsent } from '../../run/own-data/consent-record.ts'
 import { readRedaction } from '../../run/own-data/data-record.ts'
+import { detailsInFiles, modelsIn } from '../../run/own-data/find-exposed.ts'
 import { readingOf, SITE_KEYS } from '../../tasks/data/reading-option.ts'
 import { type PeerOptions, peerInit } from '../options/peer-options.ts'
 import type { StayOptions } from '../options/round-options.ts'
@@ -51,27 +54,34 @@ export async function enrolSite(
     { ...peerInit(options, paths.root), ...own, chosen, enrols: true },
     resources,
   )
+  // A service that restarts must stay up, so that it can report a round's question to the organizer. So it looks at its
+  // files only for the first --no-redact, which must not wait for a round to learn what it covers.
+  const keepsDetails = options.redact === false
+  const looks = !(await readEnrolment(paths)) || (keepsDetails && !(await readConsent(paths.root)).isStored)
+  const inFiles = looks ? await detailsNow(paths, init, context.signal) : undefined
   // An enrolled site hands its finished models to the others.
-  confirmSharing(paths.root, await readSharing(paths.root), { ...init, sharedWith: 'invited' })
-  // A service that restarts must stay up, so that it can report a round's question to the organizer.
-  if (!(await readEnrolment(paths))) await confirmFiles(paths, init, context.signal)
+  const exposure = { audience: 'invited', inFiles: inFiles ?? [], models: await modelsIn(paths.root) } as const
+  const remember = await confirmExposure(paths.root, exposure, { shareModel: init.shareModel, keepsDetails })
   const enrolment = await openEnrolment(paths, invitation, resources)
+  if (inFiles) await remember()
   if ((await readSharing(paths.root)) === 'nobody') await recordSharing(paths.root, 'invited')
   await save()
   await noteStoredOptions(context, paths, chosen)
   return { ...init, paths, enrolment }
 }
 
-/** Asks about personal details while the operator is there, if the files can be read without the run's settings. */
-async function confirmFiles(
+/** Returns the personal details in the site's files, or undefined if they cannot be read without the run's settings. */
+async function detailsNow(
   { root }: RunPaths,
   { data, validation, reading }: Pick<JoinInit, 'data' | 'validation' | 'reading'>,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<DistinctDetail[] | undefined> {
   const own = { trainLabels: true, ...reading, redaction: reading?.redaction ?? (await readRedaction(root)) }
-  await confirmRedaction(undefined, { data, validation, reading: own }, signal).catch((error: unknown) => {
+  return await detailsInFiles(undefined, { data, validation, reading: own }, signal).catch((error: unknown) => {
     // An inbox may still be empty, or hold images or the run's own columns. Each round looks again.
-    if (!isErrorCode(error, 'CORPUS_MISSING') && !isErrorCode(error, 'DATA_INVALID')) throw error
+    if (isErrorCode(error, 'CORPUS_MISSING')) return []
+    if (isErrorCode(error, 'DATA_INVALID')) return undefined
+    throw error
   })
 }
 

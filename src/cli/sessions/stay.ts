@@ -77,7 +77,9 @@ export async function stay(context: CommandContext, options: EnrolOptions, init:
       const failure = await failureOf(paths, round, options.run && code !== 0 ? null : code)
       const pause = readiness.ended(round, failure)
       if (failure === 'ANSWER_NEEDED')
-        output.warn(`This site stays out of round ${round.number} until this command is restarted with the flag above`)
+        output.warn(
+          `This site stays out of round ${round.number} until the question above is answered; a flag needs a restart`,
+        )
       if (pause !== undefined && failure !== 'TERMS_REFUSED')
         output.warn(
           `Round ${round.number} ended with exit code ${code ?? 'none'}. If it is still open in ${formatDuration(pause)}, this site tries again`,

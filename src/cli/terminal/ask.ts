@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline/promises'
 import { MurmurError } from '../../core/errors.ts'
-import { type Question, questionOf } from '../../core/question.ts'
+import { type Question, questionsOf } from '../../core/question.ts'
 import { withoutControls } from './output.ts'
 
 export interface Terminal {
@@ -28,14 +28,13 @@ export async function withAnswers(
       await command(given)
       return
     } catch (error) {
-      const asked = questionOf(error)
+      const asked = questionsOf(error)
       // A question that its own flag does not settle would be asked for ever.
-      if (!asked || !terminal || answered.has(asked.flag)) throw error
-      answered.add(asked.flag)
-      const flag = await chosenFlag(asked, terminal)
-      if (!flag) throw new MurmurError({ code: 'CANCELLED', message: 'Nothing was trained' })
+      if (asked.length === 0 || !terminal || asked.some(({ flag }) => answered.has(flag))) throw error
+      for (const { flag } of asked) answered.add(flag)
+      const words = (await chosenFlags(asked, terminal)).flatMap(wordsOf)
       // What follows `--` is no flag.
-      given = given.toSpliced(given.includes('--') ? given.indexOf('--') : given.length, 0, ...wordsOf(flag))
+      given = given.toSpliced(given.includes('--') ? given.indexOf('--') : given.length, 0, ...words)
     }
   }
 }
@@ -45,16 +44,31 @@ function wordsOf(flag: string): string[] {
   return space < 0 ? [flag] : [flag.slice(0, space), flag.slice(space + 1)]
 }
 
-/** Returns the flag that the user chooses. A question with two ways on has no default, since either may be risky. */
-async function chosenFlag(asked: Question, terminal: Terminal): Promise<string | undefined> {
-  const { situation, question, flag, otherwise } = asked
+/** Returns the flag that the user chooses for each question. @throws MurmurError `CANCELLED` */
+async function chosenFlags(questions: readonly Question[], { input, output }: Terminal): Promise<string[]> {
   // The terminal's own line editing suffices, and leaves Ctrl-C its usual effect.
-  using lines = createInterface({ input: terminal.input, terminal: false })
-  terminal.output.write(withoutControls(`${situation}\n${question} ${otherwise ? '[y/n]' : '[y/N]'} `))
-  for await (const line of lines) {
-    if (/^y(es)?$/i.test(line.trim())) return flag
-    if (!otherwise || /^no?$/i.test(line.trim())) return otherwise
-    terminal.output.write('Type y or n, or press Ctrl-C to stop. ')
+  using reader = createInterface({ input, terminal: false })
+  const lines = reader[Symbol.asyncIterator]()
+  const flags: string[] = []
+  for (const asked of questions) {
+    const flag = await chosenFlag(asked, lines, output)
+    if (!flag) throw new MurmurError({ code: 'CANCELLED', message: 'Nothing was trained' })
+    flags.push(flag)
+  }
+  return flags
+}
+
+/** A question with two ways on has no default, since either may be risky. */
+async function chosenFlag(
+  { situation, question, flag, otherwise }: Question,
+  lines: AsyncIterator<string>,
+  output: Terminal['output'],
+): Promise<string | undefined> {
+  output.write(withoutControls(`${situation}\n${question} ${otherwise ? '[y/n]' : '[y/N]'} `))
+  for (let line = await lines.next(); !line.done; line = await lines.next()) {
+    if (/^y(es)?$/i.test(line.value.trim())) return flag
+    if (!otherwise || /^no?$/i.test(line.value.trim())) return otherwise
+    output.write('Type y or n, or press Ctrl-C to stop. ')
   }
   return undefined
 }

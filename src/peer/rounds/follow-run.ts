@@ -34,7 +34,7 @@ interface FollowInit extends Omit<TermsInit, 'isTrained'> {
  * Takes a joiner's locked directory from its run to one that continues it, in a later round or with other settings, if
  * the site's terms (the settings that its operator has agreed to) allow that.
  * @returns undefined if the directory holds no run that `next` continues
- * @throws MurmurError `ANSWER_NEEDED`, `TERMS_REFUSED`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
+ * @throws MurmurError `TERMS_REFUSED`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
  */
 export async function followRun(
   paths: RunPaths,

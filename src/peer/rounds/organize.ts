@@ -1,10 +1,11 @@
 import { MurmurError, usage } from '../../core/errors.ts'
+import { isWider } from '../../core/model/audience.ts'
 import { systemClock as clock } from '../../core/time/clock.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import type { Transport } from '../../network/transport.ts'
 import { introducersOf } from '../../run/access/invitation.ts'
 import { openRunDirectory, type RunPaths } from '../../run/checkpoint/run-directory.ts'
-import { isWider, readRecordedSharing, readSharing } from '../../run/checkpoint/sharing.ts'
+import { readRecordedSharing, readSharing } from '../../run/checkpoint/sharing.ts'
 import { finishedRound, readRound, writeAdopted } from '../../run/checkpoint/stored-rounds.ts'
 import {
   awaitRoom,

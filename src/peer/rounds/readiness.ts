@@ -1,6 +1,7 @@
 import { type ErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { hasPending } from '../../run/own-data/consent-record.ts'
 import { type SiteData, withLabelDefault } from '../../run/own-data/site-data.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'
 import { divisionOf } from '../../run/specification/division.ts'
@@ -55,6 +56,8 @@ export class Readiness {
   readonly #init: ReadinessInit
   #sequence = 0
   #checkAt = 0
+  /** Whether the last attempt ended at personal details that `murmur accept` can agree to. */
+  #awaitsConsent = false
   #attempt: { offer: string; failure: ErrorCode | undefined; pause: number; retryAt: number } | undefined
 
   constructor(clock: Pick<Clock, 'now'>, init: ReadinessInit) {
@@ -77,6 +80,8 @@ export class Readiness {
       this.state = refusing(objections, sequence)
       return false
     }
+    if (this.#awaitsConsent && !hasPending(this.#init.paths.root))
+      [this.#attempt, this.#awaitsConsent] = [undefined, false]
     const { failure, retryAt = 0 } = this.#attempt?.offer === offerOf(round) ? this.#attempt : {}
     if (round.isOver) {
       this.#report(failure && !FORGOTTEN.includes(failure) ? failure : await this.#checkFiles(round))
@@ -94,6 +99,7 @@ export class Readiness {
     const pause = offer === this.#attempt?.offer ? Math.min(2 * this.#attempt.pause, MS.lastRetry) : MS.firstRetry
     const isFinal = !failure || FINAL.includes(failure)
     this.#attempt = { offer, failure, pause, retryAt: isFinal ? Infinity : this.#clock.now() + pause }
+    this.#awaitsConsent = failure === 'ANSWER_NEEDED' && hasPending(this.#init.paths.root)
     this.#report(failure)
     return isFinal ? undefined : pause
   }

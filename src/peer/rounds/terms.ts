@@ -3,12 +3,12 @@ import * as z from 'zod'
 import { encodeBase64Url } from '../../core/bytes/base64.ts'
 import { MurmurError, usage } from '../../core/errors.ts'
 import { readStored, writeStored } from '../../core/files/stored-json.ts'
-import { answerNeeded } from '../../core/question.ts'
 import { type Change, listChanges } from '../../core/settings/changes.ts'
 import { readRound } from '../../run/checkpoint/stored-rounds.ts'
 import { changesOf } from '../../run/checkpoint/successor.ts'
 import { hasBroughtData } from '../../run/migrations/sharing.ts'
 import { formerTerms } from '../../run/migrations/terms.ts'
+import type { Way } from '../../run/own-data/consent-gate.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
@@ -16,16 +16,6 @@ import { canonicalSpecification, runId } from '../../run/specification/run-id.ts
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // A joiner's terms are the settings that its operator has agreed to. Those of a later run are compared with them before anything is sent.
-
-/** The ways in which a run shows a site's data to others than invited sites, or shows them more than updates. */
-const EXPOSURES = {
-  stage: "The hosts of the other stages receive this site's activations, from which they can recover its text.",
-  slice: "The hosts of the other slices receive this site's activations, from which they can recover its text.",
-  public:
-    "The run is public: anyone who reaches a peer gets this site's updates, and a model that can repeat its data.",
-}
-
-type Exposure = keyof typeof EXPOSURES
 
 /** Stored terms. `key` is the run's public key, or null if the run is public. */
 const offer = z.object({
@@ -41,7 +31,7 @@ export interface Terms {
   /** The run's public key, or null if it is public. */
   key: string | null
   /** How the site's own data may be exposed. @default in no way */
-  exposure?: readonly Exposure[]
+  exposure?: readonly Way[]
 }
 
 export const OBJECTIONS = {
@@ -77,13 +67,13 @@ const LEAST_SHARE = 0.25
 
 export const keyText = (key: Uint8Array | undefined): string | null => (key ? encodeBase64Url(key) : null)
 
-function exposureOf({ specification, key }: Terms): Exposure[] {
+function exposureOf({ specification, key }: Terms): Way[] {
   return [divisionOf(specification)?.kind, key === null ? ('public' as const) : undefined].filter(
     each => each !== undefined,
   )
 }
 
-const addedExposure = (accepted: Terms, asked: Terms): Exposure[] => [
+const addedExposure = (accepted: Terms, asked: Terms): Way[] => [
   ...new Set(asked.exposure).difference(new Set(accepted.exposure)),
 ]
 
@@ -163,12 +153,21 @@ export interface TermsInit {
   isTrained: boolean
 }
 
+interface Review {
+  accepted: Terms
+  asked: Terms
+  objections: Objection[]
+  /** How the run would newly expose the site's data, if nothing else stands in its way. That is only a question. */
+  ways: Way[]
+  /** Notes the offered terms, so that `murmur accept` can agree to them. */
+  refuse(): Promise<void>
+}
+
 /**
- * Stores the first settings that a site joins with, and compares later ones with them. A run that exposes the
- * site's data needs consent even if it is the first.
- * @throws MurmurError `ANSWER_NEEDED` for that alone; `TERMS_REFUSED`, whose `details.objections` say why; see `readTerms`
+ * Compares offered terms with the accepted ones. A run that exposes the site's data needs consent even if it is the first.
+ * @throws MurmurError see `readTerms`
  */
-export async function requireTerms(root: string, offered: Terms, init: TermsInit): Promise<void> {
+export async function reviewTerms(root: string, offered: Terms, init: TermsInit): Promise<Review> {
   const { isEnrolled, isTrained, hasOwnData, acceptExposure } = init
   const { accepted = offered } = await readTerms(root, offered.key)
   const exposure = new Set([...(accepted.exposure ?? []), ...(hasOwnData ? exposureOf(offered) : [])])
@@ -176,21 +175,24 @@ export async function requireTerms(root: string, offered: Terms, init: TermsInit
   const objections = objectionsTo(accepted, asked, isEnrolled).filter(
     ({ kind }) => !(kind === 'restart' && !isTrained) && !(kind === 'exposure' && acceptExposure),
   )
+  const isQuestion = objections.length > 0 && objections.every(({ kind }) => kind === 'exposure')
+  const ways = isQuestion ? addedExposure(accepted, asked) : []
+  return { accepted, asked, objections, ways, refuse: () => writeTerms(root, accepted, asked) }
+}
+
+/**
+ * Stores the first settings that a site joins with, and refuses later ones to which it objects.
+ * @throws MurmurError `TERMS_REFUSED`, whose `details.objections` say why; see `readTerms`
+ */
+export async function requireTerms(root: string, offered: Terms, init: TermsInit): Promise<void> {
+  const { accepted, asked, objections, refuse } = await reviewTerms(root, offered, init)
   if (objections.length === 0) {
     // The larger batch stays stored: the bound refers to what the operator saw, so it cannot be moved week by week.
-    const { batch } = isEnrolled ? accepted.specification : asked.specification
+    const { batch } = init.isEnrolled ? accepted.specification : asked.specification
     const specification = batch > asked.specification.batch ? { ...asked.specification, batch } : asked.specification
     return await writeTerms(root, { ...asked, specification })
   }
-  await writeTerms(root, accepted, asked)
-  if (objections.every(({ kind }) => kind === 'exposure')) {
-    const dangers = addedExposure(accepted, asked).map(each => EXPOSURES[each])
-    throw answerNeeded({
-      situation: `${dangers.join(' ')} Nothing of this site's data was sent, and \`murmur accept ${root}\` agrees too.`,
-      question: 'Take part all the same?',
-      flag: '--accept-exposure',
-    })
-  }
+  await refuse()
   const remedy = objections.some(({ kind }) => kind === 'restart')
     ? `To train anew, use another --directory; to go on with this site's model, run \`murmur accept ${root}\``
     : `If this site's operator agrees, run \`murmur accept ${root}\``

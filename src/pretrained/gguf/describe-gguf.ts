@@ -1,9 +1,9 @@
 import { precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { ReadableFile } from '../../core/files/readable-file.ts'
-import { expertMarkIn } from '../expert-mark.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
+import { marksIn } from '../model-marks.ts'
 import { packedWeights } from '../transformers/packed-folder.ts'
 import { storedModel } from './architectures.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
@@ -30,7 +30,7 @@ export async function describeGgufSource({ name, path, use }: GgufSource): Promi
     const packed = packedWeights(header, path, (await file.stat()).size)
     return packed ? { metadata: header.metadata, packed } : await readStored(file, path, header)
   })
-  const common = { name, path, ...(await ggufTokens(metadata, path)), ...expertMarkIn(metadata) }
+  const common = { name, path, ...(await ggufTokens(metadata, path)), ...marksIn(metadata) }
   if ('packed' in weights) return { ...common, ...weights.packed }
   const { tensors, stored } = weights
   return {

@@ -2,11 +2,11 @@ import { formatNumbers, losslessFormat } from '../../compute/weights/block-forma
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { failedTo } from '../../core/files/storage.ts'
 import { layoutParameters } from '../../core/model/layout.ts'
-import { ggufExpertMetadata } from '../expert-mark.ts'
 import { requireFiniteBytes } from '../huggingface/finite-values.ts'
 import { describeModelFolder, type FolderReader } from '../huggingface/model-folder.ts'
 import type { FiledTensor } from '../huggingface/weight-files.ts'
 import { openWeights } from '../huggingface/weights.ts'
+import { ggufMarksMetadata } from '../model-marks.ts'
 import { type StreamedModel, streamModel, type TensorReader, tensorReader } from '../streamed-model.ts'
 import { packFolder } from '../transformers/packed-folder.ts'
 import type { GgufPiece, SourceRange } from './gguf-view.ts'
@@ -42,7 +42,7 @@ export async function folderPieces(folder: string, signal: AbortSignal, reader?:
   const described = await describeModelFolder(folder, signal, reader)
   const model = await streamModel(described)
   if (described.outlined) {
-    const metadata = { ...exactTokenMetadata(described, described.vocabulary), ...ggufExpertMetadata(described) }
+    const metadata = { ...exactTokenMetadata(described, described.vocabulary), ...ggufMarksMetadata(described) }
     return packFolder(described, metadata)
   }
   const { layout } = model.memory

@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
-import { expertMarkIn, type MayHoldExpert } from '../expert-mark.ts'
 import type { LanguageModel } from '../language-model.ts'
 import { type DescribedModel, loadModel } from '../load-model.ts'
+import { type ModelMarks, marksIn } from '../model-marks.ts'
 import { describeGgufSource, readStored } from './describe-gguf.ts'
 import { inFiles, withGgufFile } from './gguf-file.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
@@ -43,7 +43,7 @@ export async function readGgufParameters(path: string, { layout, parameters }: L
 }
 
 /** Reads whether a GGUF file holds a site's expert. @throws MurmurError see `ggufMetadata` */
-export const expertMarkOfGguf = async (path: string): Promise<MayHoldExpert> => expertMarkIn(await ggufMetadata(path))
+export const marksOfGguf = async (path: string): Promise<ModelMarks> => marksIn(await ggufMetadata(path))
 
 /** Reads the metadata of a GGUF file. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
 export async function ggufMetadata(path: string): Promise<GgufHeader['metadata']> {

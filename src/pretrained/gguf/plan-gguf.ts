@@ -3,8 +3,8 @@ import { tensorOf } from '../../compute/models/model-memory.ts'
 import { type BlockFormat, blockFormats, formatNumbers, losslessFormat } from '../../compute/weights/block-formats.ts'
 import { type RowOrder, StoredRows } from '../../compute/weights/row-order.ts'
 import { type GgufWeightFormat, tensorFormat } from '../../compute/weights/tensor-format.ts'
-import { ggufExpertMetadata } from '../expert-mark.ts'
 import type { LanguageModel } from '../language-model.ts'
+import { ggufMarksMetadata } from '../model-marks.ts'
 import { refuseSoftPrompt } from '../refuse-soft-prompt.ts'
 import { type AnyModel, type StreamedModel, tensorReader } from '../streamed-model.ts'
 import { type StoredArchitecture, storeArchitecture } from './architectures.ts'
@@ -99,7 +99,7 @@ function planned(
   typeOf: TypeOf,
 ): PlannedGguf {
   const tensors = [...planVectors(vectors), ...planTensors(model, stored, typeOf)]
-  return withHeader({ ...metadata, ...ggufExpertMetadata(model) }, tensors)
+  return withHeader({ ...metadata, ...ggufMarksMetadata(model) }, tensors)
 }
 
 function withHeader(metadata: StoredValues, tensors: readonly PlannedTensor[]): PlannedGguf {

@@ -11,7 +11,7 @@ import { outlinedWeights } from '../transformers/packed-folder.ts'
 import { folderTokens } from './folder-tokens.ts'
 import { peftFolderOf } from './peft-config.ts'
 import { readJson, readTaggedConfig, readText } from './read-json.ts'
-import { expertMarkOfWeights, findTensors } from './weight-files.ts'
+import { findTensors, marksOfWeights } from './weight-files.ts'
 import { openWeights } from './weights.ts'
 
 const CONFIG = 'config.json'
@@ -67,7 +67,7 @@ export async function describeModelFolder(
       vocab_size: outline.vocabulary,
     })
     const weights = outlinedWeights(outline, await transformersFolder(path))
-    return { name: folderName(path), path, ...tokens, ...weights, ...(await expertMarkOfWeights(path)) }
+    return { name: folderName(path), path, ...tokens, ...weights, ...(await marksOfWeights(path)) }
   }
   const weights = await openWeights(path)
   if (!weights.model) throw invalidModel(path, 'expected the tensors of the architecture in config.json, found others')
@@ -76,7 +76,7 @@ export async function describeModelFolder(
     name: folderName(path),
     path,
     ...(await reader.tokens(path, config)),
-    ...(await expertMarkOfWeights(path)),
+    ...(await marksOfWeights(path)),
     settings,
     vocabulary,
     precision: weights.precision,

@@ -9,13 +9,13 @@ import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts
 import { MurmurError } from '../../core/errors.ts'
 import { failedTo } from '../../core/files/storage.ts'
 import { layoutParameters } from '../../core/model/layout.ts'
-import { expertMarkIn, type MayHoldExpert } from '../expert-mark.ts'
 import { snapshotName } from '../hub/hub-cache.ts'
 import { parseHubName } from '../hub/hub-name.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { LanguageModel, ModelTokens } from '../language-model.ts'
 import type { DescribedModel } from '../load-model.ts'
 import { hubNameOf } from '../locate-model.ts'
+import { type ModelMarks, marksIn } from '../model-marks.ts'
 import { folderTokenizer, folderTokens } from './folder-tokens.ts'
 import { folderName } from './model-folder.ts'
 import {
@@ -32,7 +32,7 @@ import { type FiledTensor, findTensors } from './weight-files.ts'
 import { Weights } from './weights.ts'
 
 /** A folder that `save_pretrained` of Hugging Face's PEFT wrote. */
-export interface PeftFolder extends MayHoldExpert {
+export interface PeftFolder extends ModelMarks {
   path: string
   name: string
   config: PeftConfig
@@ -59,7 +59,7 @@ export async function describePeft(place: string): Promise<PeftFolder | undefine
   const found = await findTensors(join(path, PEFT_WEIGHTS)).catch(failedTo('read the adapter', path))
   const tensors = new Map(found.tensors.map(tensor => [shortName(tensor.name), tensor]))
   if (tensors.size === 0) throw invalidModel(path, `${PEFT_WEIGHTS} holds no tensors`)
-  const folder = { path, name: folderName(path), config, tensors, ...expertMarkIn(found.metadata) }
+  const folder = { path, name: folderName(path), config, tensors, ...marksIn(found.metadata) }
   const { peft_type, r: rank, lora_alpha, use_rslora, num_virtual_tokens: virtualTokens = 1 } = config
   if (peft_type === 'PROMPT_TUNING') return { ...folder, settings: { virtualTokens } }
   // `target_modules` may be a pattern, or name more than the model has.

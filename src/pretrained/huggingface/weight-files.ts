@@ -4,7 +4,7 @@ import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { storageError } from '../../core/files/storage.ts'
 import { parseJson } from '../../core/parse-json.ts'
-import { expertMarkIn, type MayHoldExpert } from '../expert-mark.ts'
+import { type ModelMarks, marksIn } from '../model-marks.ts'
 import { invalidCheckpoint, type PlacedTensor } from './safetensors.ts'
 import { readHeader } from './safetensors-file.ts'
 
@@ -35,14 +35,14 @@ export async function findTensors(path: string): Promise<FoundTensors> {
 }
 
 /**
- * Reads whether the weights that `findTensors` finds hold a site's expert.
+ * Reads the marks of the weights that `findTensors` finds.
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
-export async function expertMarkOfWeights(path: string): Promise<MayHoldExpert> {
+export async function marksOfWeights(path: string): Promise<ModelMarks> {
   const { metadata } = await findTensors(path).catch((error: NodeJS.ErrnoException) => {
     throw storageError('read the weights', error.path ?? path, error)
   })
-  return expertMarkIn(metadata)
+  return marksIn(metadata)
 }
 
 /** The file that lists the shards of weights that are split over several files. */

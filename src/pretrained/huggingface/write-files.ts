@@ -4,7 +4,7 @@ import { blockFormats, formatNumbers } from '../../compute/weights/block-formats
 import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import { storageError } from '../../core/files/storage.ts'
 import { isGain } from '../architectures/architecture.ts'
-import { expertMetadata, type MayHoldExpert } from '../expert-mark.ts'
+import { type ModelMarks, marksMetadata } from '../model-marks.ts'
 import { StagedFiles } from '../staged-files.ts'
 import type { TensorReader } from '../streamed-model.ts'
 import { elements, encodeHeader, type StoredTensor } from './safetensors.ts'
@@ -37,12 +37,12 @@ export type FloatDtype = keyof typeof FLOAT_DTYPES
  * @param gainOffset what is subtracted from the gains of norms: see `Architecture`
  */
 export async function* weightsFile(
-  weights: (FlatWeights | StreamedWeights) & MayHoldExpert,
+  weights: (FlatWeights | StreamedWeights) & ModelMarks,
   gainOffset = 0,
   precision: FloatDtype = 'float32',
 ): AsyncGenerator<Uint8Array> {
   const dtype = FLOAT_DTYPES[precision]
-  const metadata = { format: 'pt', ...expertMetadata(weights) }
+  const metadata = { format: 'pt', ...marksMetadata(weights) }
   yield encodeHeader({ tensors: weights.tensors.map(tensor => ({ ...tensor, dtype })), metadata })
   let end = 0
   for (const { name, shape } of weights.tensors) {

@@ -2,7 +2,7 @@ import { plainChat } from '../../compute/data/chat/chat-template.ts'
 import { type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
 import { MurmurError, usage } from '../../core/errors.ts'
 import { requireArchitecture } from '../architectures/architectures.ts'
-import type { MayHoldExpert } from '../expert-mark.ts'
+import type { ModelMarks } from '../model-marks.ts'
 import type { StagedFiles } from '../staged-files.ts'
 import { type TokenRoles, tokenIdConfig, tokenizerFiles } from './tokenizer-files.ts'
 import {
@@ -16,7 +16,7 @@ import {
 
 export interface HuggingFaceModel {
   model: ModelConfig
-  state: (FlatWeights | StreamedWeights) & MayHoldExpert
+  state: (FlatWeights | StreamedWeights) & ModelMarks
   /** @default 'float32' */
   dtype?: FloatDtype
   /** The content of the tokenizer.json. */

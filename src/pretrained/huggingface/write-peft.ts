@@ -1,7 +1,7 @@
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
 import type { ModelOutline } from '../../compute/models/outline.ts'
 import { architectures } from '../architectures/architectures.ts'
-import type { MayHoldExpert } from '../expert-mark.ts'
+import type { ModelMarks } from '../model-marks.ts'
 import type { StagedFiles } from '../staged-files.ts'
 import { type FlatWeights, type FolderFiles, jsonFile, weightsFile, writeFiles } from './write-files.ts'
 
@@ -12,7 +12,7 @@ export interface PeftBase {
   revision?: string
 }
 
-export interface PeftAdapter extends MayHoldExpert {
+export interface PeftAdapter extends ModelMarks {
   settings: AdapterSettings
   state: FlatWeights
   /** The kind of the base; undefined if the engine lacks its architecture. */
@@ -37,12 +37,12 @@ export async function writePeft(
   signal?: AbortSignal,
   staged?: StagedFiles,
 ): Promise<string[]> {
-  const { settings, base, tokenizer, siteExpert } = adapter
+  const { settings, base, tokenizer, siteExpert, sharedWith } = adapter
   const { config, weights } = settings.virtualTokens ? promptTuning(adapter) : lora(adapter)
   const files = {
     ...tokenizer,
     // The mark is not in adapter_config.json, because PEFT warns of unknown keys there.
-    'adapter_model.safetensors': weightsFile({ ...weights, siteExpert }),
+    'adapter_model.safetensors': weightsFile({ ...weights, siteExpert, sharedWith }),
     'adapter_config.json': jsonFile({
       task_type: 'CAUSAL_LM',
       base_model_name_or_path: base?.name ?? null,

@@ -3,11 +3,11 @@ import type { TransformersModel } from '../../compute/models/frozen-model.ts'
 import { Scratch } from '../../compute/weights/scratch.ts'
 import { formatOf, type StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { expertMetadata, type MayHoldExpert } from '../expert-mark.ts'
 import { configText } from '../huggingface/config-floats.ts'
 import { elements, encodeHeader, type TensorDtype } from '../huggingface/safetensors.ts'
 import { tokenizerFiles } from '../huggingface/tokenizer-files.ts'
 import { encodeFloats, FLOAT_DTYPES, type FloatDtype, writeFiles } from '../huggingface/write-files.ts'
+import { type ModelMarks, marksMetadata } from '../model-marks.ts'
 import type { StagedFiles } from '../staged-files.ts'
 import type { StreamedModel } from '../streamed-model.ts'
 import { storedChunks } from './packed-folder.ts'
@@ -77,7 +77,7 @@ function* mergedFile(
   tensors: Tensors,
   changes: AdapterChanges,
   dtype: FloatDtype,
-  mark: MayHoldExpert,
+  mark: ModelMarks,
 ): Generator<Uint8Array> {
   // Models store sensitive vectors in float32 on purpose.
   const isConverted = (tensor: StoredTensor): boolean =>
@@ -88,7 +88,7 @@ function* mergedFile(
     shape: tensor.shape,
     dtype: isConverted(tensor) ? FLOAT_DTYPES[dtype] : (tensor.format as TensorDtype),
   }))
-  yield encodeHeader({ tensors: listed, metadata: { format: 'pt', ...expertMetadata(mark) } })
+  yield encodeHeader({ tensors: listed, metadata: { format: 'pt', ...marksMetadata(mark) } })
   const scratch = new Scratch()
   for (const [name, tensor] of entries) {
     const change = changes.get(name)

@@ -1,6 +1,7 @@
 import type { SitePrompt } from '../../compute/data/examples/site-prompt.ts'
 import { type Adapter, isSoftPrompt } from '../../compute/models/adapter-kinds.ts'
 import type { SoftPrompt } from '../../compute/models/soft-prompt.ts'
+import { narrowest } from '../../core/model/audience.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { type PeftFolder, peftBase, peftTokens, readPeft } from '../../pretrained/huggingface/read-peft.ts'
@@ -10,6 +11,7 @@ import { locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type AnyModel, loadWhole, type StreamedModel, streamModel } from '../../pretrained/streamed-model.ts'
 import { holdsExpert, type OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
+import { sharingOf } from '../checkpoint/sharing.ts'
 import { cachedModelPath } from '../model-files/cached-model-path.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { changesIn } from './open-adapter.ts'
@@ -23,7 +25,8 @@ import { trainedChat } from './trained-chat.ts'
 export async function streamAdapted(opened: OpenedCheckpoint): Promise<StreamedModel> {
   const base = await streamBase(opened.specification, await storedSitePrompt(opened))
   const siteExpert = base.siteExpert ?? holdsExpert(opened)
-  return withAdapter({ ...base, path: opened.path, siteExpert }, changesIn(opened, base.model))
+  const sharedWith = narrowest(base.sharedWith, await sharingOf(opened))
+  return withAdapter({ ...base, path: opened.path, siteExpert, sharedWith }, changesIn(opened, base.model))
 }
 
 /** Loads a checkpoint's base and adapter into memory as float32: LoRA is merged, and a soft prompt stays beside it. */
@@ -41,7 +44,8 @@ export async function streamPeft(peft: PeftFolder, init: FetchInit): Promise<Str
   if (!described) throw invalidModel(peft.path, `its base ${path} is neither a GGUF file nor a folder with config.json`)
   const base = await streamModel(described)
   const adapter = await readPeft(peft, base)
-  const own = { name: peft.name, path: peft.path, siteExpert: base.siteExpert ?? peft.siteExpert }
+  const sharedWith = narrowest(base.sharedWith, peft.sharedWith)
+  const own = { name: peft.name, path: peft.path, siteExpert: base.siteExpert ?? peft.siteExpert, sharedWith }
   return withAdapter({ ...base, ...(await peftTokens(peft, base)), ...own }, adapter)
 }
 

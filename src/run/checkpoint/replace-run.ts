@@ -26,7 +26,7 @@ const MOVED = [
 
 /** The files that are copied, because both the earlier run and the next one need them. */
 const COPIED =
-  /^(run\.yaml|router\.bin|models\.txt|(tokenizer|request|model-sources|own-data|personal-details|privacy|tensors-[0-9a-f]+)\.json)$/
+  /^(run\.yaml|router\.bin|models\.txt|(tokenizer|request|model-sources|own-data|personal-details|privacy|sharing|tensors-[0-9a-f]+)\.json)$/
 
 /**
  * The folder of the next run's first files. Once it exists the change is decided, and a start after a crash completes

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { renameFile } from '../../core/files/replace-file.ts'
 import { storageError } from '../../core/files/storage.ts'
+import type { SharedWith } from '../../core/model/audience.ts'
 import { storeRouter } from '../model/run-router.ts'
 import { storeTokenizer } from '../model/run-tokenizer.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
@@ -8,6 +9,7 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { writeCheckpoint } from './checkpoint.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 import { openRunDirectory } from './run-directory.ts'
+import { recordSharing } from './sharing.ts'
 
 /** A copy of a running swarm's model, from which a swarm can start again. */
 export interface SwarmSnapshot {
@@ -21,11 +23,13 @@ export interface SwarmSnapshot {
 
 /**
  * Writes a snapshot as a run directory with one checkpoint, which `murmur start` continues. It is there as a whole or not at all.
+ * @param sharedWith the audience of the model that it copies
  * @throws MurmurError `STORAGE_FAILED`, `TOKENIZER_INVALID`; whatever `find` throws
  */
 export async function writeSnapshot(
   path: string,
   { specification, state, find }: SwarmSnapshot,
+  sharedWith: SharedWith,
 ): Promise<{ run: string; bytes: number }> {
   const partial = `${path}.partial`
   const run = runId(specification)
@@ -38,6 +42,7 @@ export async function writeSnapshot(
       const router = await storeRouter(directory.paths, specification, () => find('router'))
       const whole = { ...state, router, runId: run, specification: canonicalSpecification(specification) }
       const { bytes } = await writeCheckpoint(directory.paths.checkpoints, whole, { keep: 1 })
+      await recordSharing(partial, sharedWith)
       await directory.close()
       await renameFile(partial, path)
       return { run, bytes }

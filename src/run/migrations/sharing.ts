@@ -1,8 +1,11 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { readIfPresent } from '../../core/files/storage.ts'
+import { parseJson } from '../../core/parse-json.ts'
+import { isMapping } from '../../core/settings/merge.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
-import { readDataRecord } from '../own-data/data-record.ts'
+import { readRound } from '../checkpoint/stored-rounds.ts'
+import { type DataRecord, readDataRecord } from '../own-data/data-record.ts'
 import { dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -30,4 +33,18 @@ export async function formerSharing(
 export async function hasBroughtData(root: string, specification: RunSpecification): Promise<boolean> {
   const record = await readDataRecord(root, runId(specification))
   return record !== undefined && (record.data !== undefined || specification.model.kind === 'external')
+}
+
+/**
+ * Whether a site has already trained on these very files among others, under a `--no-redact` of release 0.10.0, which
+ * did not store what it covered.
+ */
+export async function hasSharedFiles(root: string, fingerprint: DataRecord['fingerprint']): Promise<boolean> {
+  const present = await readRound(root)
+  const record = present && (await readDataRecord(root, present.run))
+  if (!fingerprint || record?.reading?.redaction?.replace !== false) return false
+  const audience = parseJson((await readIfPresent(join(root, 'sharing.json'))) ?? '')
+  return (
+    record.fingerprint?.content === fingerprint.content && !(isMapping(audience) && audience.sharedWith === 'nobody')
+  )
 }

@@ -8,6 +8,7 @@ import { withAllShards } from '../checkpoint/checkpoint-shards.ts'
 import type { FetchShards } from '../checkpoint/complete-model.ts'
 import type { ModelUse } from '../checkpoint/model-audience.ts'
 import { holdsExpert, type OpenedCheckpoint, openForUse } from '../checkpoint/open-checkpoint.ts'
+import { sharingOf } from '../checkpoint/sharing.ts'
 import { runLanguageModel } from './run-language-model.ts'
 
 export interface CheckpointPlaces extends ModelPlaces, ExpertChoice {}
@@ -39,6 +40,7 @@ export async function openCheckpointModel(
   return {
     ...runLanguageModel(specification, text, await storedSitePrompt(opened)),
     siteExpert: holdsExpert(opened),
+    sharedWith: await sharingOf(opened),
     path: from,
     step: state.step,
     run,

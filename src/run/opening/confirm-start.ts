@@ -1,7 +1,6 @@
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { listSome } from '../../compute/data/files/invalid-data.ts'
 import { answerNeeded } from '../../core/question.ts'
-import { confirmSharing } from '../checkpoint/sharing.ts'
 import { changesOf, hasOtherBase, requireContinuable } from '../checkpoint/successor.ts'
 import { type DataChange, dataChange } from '../own-data/data-fingerprint.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -18,13 +17,12 @@ export function dataChangeSince({ record }: HeldRun, request: StartRequest): Dat
 
 /**
  * Asks before a founder goes on from a model in its directory that the user may not have in mind: one of unrelated
- * files, or one that had a narrower audience.
+ * files.
  * @throws MurmurError `ANSWER_NEEDED`; `RUN_MISMATCH` if no answer could let the model go on
  */
 export function confirmStart(contents: DirectoryContents, request: StartRequest): void {
   const { asked, nextRound } = request
   const last = contents.runs.at(-1)
-  if (contents.named) confirmSharing(contents.named.directory, contents.named.sharedWith, request)
   if (!last?.sharedWith) return
   const isNamed = nextRound || asked.round !== undefined
   // A round on another base begins with a new adapter.
@@ -33,10 +31,6 @@ export function confirmStart(contents: DirectoryContents, request: StartRequest)
   const change = dataChangeSince(same ?? last, request)
   if (!same && !isNamed) requireContinuable(last, changesOf(last.specification, asked))
   if (change === 'replaced' && !isNamed) confirmRelated(contents, last, request.data ?? [])
-  // A later round goes on from the last run. Whether any other start resumes an earlier one is decided later.
-  const isLater = nextRound || (asked.round ?? 0) > last.round
-  for (const run of [isLater ? last : (same ?? last), change || isNamed ? last : (same ?? last)])
-    confirmSharing(run.directory, run.sharedWith, request, request.from === undefined)
 }
 
 /** Asks before a round on files among which none of the last run's is named. */

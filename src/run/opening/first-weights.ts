@@ -3,24 +3,25 @@ import { tensorValues } from '../../compute/replica/named-tensors.ts'
 import type { StateVector } from '../../compute/replica/replica.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import { differingSettings } from '../../pretrained/architectures/compare-settings.ts'
-import type { MayHoldExpert } from '../../pretrained/expert-mark.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { madeWith } from '../../pretrained/huggingface/described-model.ts'
 import { describePeft } from '../../pretrained/huggingface/read-peft.ts'
-import { expertMarkOfWeights } from '../../pretrained/huggingface/weight-files.ts'
+import { marksOfWeights } from '../../pretrained/huggingface/weight-files.ts'
 import { openWeights } from '../../pretrained/huggingface/weights.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
+import type { ModelMarks } from '../../pretrained/model-marks.ts'
 import { readFields } from '../../pretrained/read-fields.ts'
 import { requireBase } from '../adapters/open-adapter.ts'
 import { peftStart } from '../adapters/peft-start.ts'
 import { requireLatest } from '../checkpoint/continued-run.ts'
-import { isDirectory, openForUse } from '../checkpoint/open-checkpoint.ts'
+import { isDirectory, openCheckpoint, openForUse } from '../checkpoint/open-checkpoint.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
+import { sharingOf } from '../checkpoint/sharing.ts'
 import { offeredRound, readRound } from '../checkpoint/stored-rounds.ts'
 
 /** Parameters to begin with, instead of random ones. */
-export interface FirstWeights extends MayHoldExpert {
+export interface FirstWeights extends ModelMarks {
   /** The path that the weights come from, for messages. */
   readonly path: string
   /** Reasons why they may not suit the run. */
@@ -45,20 +46,22 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
       requireTokens()
       for (const { name, offset, length } of tensors) into.set(values.get(name) ?? new Float32Array(length), offset)
     }
-    return { path, warnings, read, siteExpert: peft.siteExpert }
+    return { path, warnings, read, siteExpert: peft.siteExpert, sharedWith: peft.sharedWith }
   }
   if (await isGguf(path)) return await ggufWeights(path, model)
   const weights = await openWeights(await deliveredPath(path))
   weights.requireSameFunction(model)
-  if (!base) return Object.assign(weights, await expertMarkOfWeights(weights.path))
+  if (!base) return Object.assign(weights, await marksOf(weights.path))
   // The expert must be the one beside these very weights: a run directory may offer another model than its newest.
   // It is for use at home, because it goes into this site's own expert, and never into what `read` gives.
   const opened = await openForUse(weights.path, () => {}, { audience: 'home' })
   requireBase(opened, { path: base.file, sha256: base.sha256 })
   const { model: before } = opened.specification
-  if (before.kind !== 'adapter' || model.kind !== 'adapter') return weights
+  const sharedWith = await sharingOf(opened)
+  if (before.kind !== 'adapter' || model.kind !== 'adapter') return Object.assign(weights, { sharedWith })
   const factor = before.alpha / model.alpha
-  const scaled = { ...withScaledB(weights, factor), siteExpert: opened.specification.origin?.siteExpert || undefined }
+  const siteExpert = opened.specification.origin?.siteExpert || undefined
+  const scaled = { ...withScaledB(weights, factor), siteExpert, sharedWith }
   if (!opened.expert) return scaled
   if (!hasSiteExperts(model))
     return { ...scaled, warnings: [`The site's expert in ${path} is left out, as this run has no adapter.expert`] }
@@ -76,6 +79,13 @@ async function deliveredPath(path: string): Promise<string> {
   return offered?.delivered && offered.delivered !== present?.checkpoint ? offered.delivered : path
 }
 
+/** Reads the marks of a file of weights. A checkpoint has none, since its run directory knows its audience. */
+async function marksOf(file: string): Promise<ModelMarks> {
+  // The weights have been opened already, so this fails only if they are no checkpoint.
+  const opened = await openCheckpoint(file, () => {}).catch(() => undefined)
+  return opened ? { sharedWith: await sharingOf(opened) } : await marksOfWeights(file)
+}
+
 const isB = ({ name }: { name: string }): boolean => name.endsWith('.lora_B.weight')
 
 /** Scales the B matrices to make up for another LoRA alpha, so that the run begins with the same function. */
@@ -91,7 +101,7 @@ function withScaledB(weights: FirstWeights, factor: number): FirstWeights {
 }
 
 async function ggufWeights(path: string, model: ModelConfig): Promise<FirstWeights> {
-  const { settings: values, read, siteExpert } = await describeGguf(path)
+  const { settings: values, read, siteExpert, sharedWith } = await describeGguf(path)
   const settings = readFields(createModel.settings, { path, values })
   // The context is not compared, since tensors that depend on it have other shapes anyway. Nor are experts, which all
   // start from the same weights.
@@ -103,7 +113,7 @@ async function ggufWeights(path: string, model: ModelConfig): Promise<FirstWeigh
     const { context: _, ...fitting } = settings as Extract<ModelConfig, { context: number }>
     throw invalidModel(path, `${madeWith(key, found, expected)}; it fits model: ${JSON.stringify(fitting)}`)
   }
-  return { path, siteExpert, read: (layout, into) => read(layout, into, layout) }
+  return { path, siteExpert, sharedWith, read: (layout, into) => read(layout, into, layout) }
 }
 
 /** Returns the event text for given weights. Later rounds look for it in stored events, so it must never change. */

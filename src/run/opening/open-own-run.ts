@@ -1,17 +1,19 @@
 import { randomBytes } from 'node:crypto'
 import { shippedText } from '../../compute/data/paths/placeholders.ts'
 import { isErrorCode } from '../../core/errors.ts'
+import { isWider } from '../../core/model/audience.ts'
 import { type ModelUse, withholdsExpert } from '../checkpoint/model-audience.ts'
 import { completeReplacement } from '../checkpoint/replace-run.ts'
 import { openDirectory, type RunDirectory, runPaths } from '../checkpoint/run-directory.ts'
-import { readSharing, recordSharing, type SharingInit } from '../checkpoint/sharing.ts'
+import { readSharing, recordSharing } from '../checkpoint/sharing.ts'
 import { recordRequest } from '../checkpoint/stored-request.ts'
 import { type Continuation, changesOf, type Successor } from '../checkpoint/successor.ts'
 import { storeRouter } from '../model/run-router.ts'
 import { storeTokenizer } from '../model/run-tokenizer.ts'
 import { allowCopies } from '../model-files/allowed-copies.ts'
-import { confirmRedaction } from '../own-data/confirm-redaction.ts'
+import { confirmExposure } from '../own-data/confirm-exposure.ts'
 import { confirmExtension, recordData, type TextStart } from '../own-data/confirm-text.ts'
+import type { Answers } from '../own-data/consent-gate.ts'
 import { dataFingerprint } from '../own-data/data-fingerprint.ts'
 import { type FounderData, type FounderInit, founderData } from '../own-data/founder-data.ts'
 import type { SiteData } from '../own-data/site-data.ts'
@@ -24,11 +26,18 @@ import { type CompletedRun, completeSpecification, type FounderMachine } from '.
 import { namesRate } from './confirm-rate.ts'
 import { decideOpening, type Opening } from './decide-opening.ts'
 import type { FirstWeights } from './first-weights.ts'
+import { founderExposure, markedModels } from './founder-exposure.ts'
 import { type RoundRequest, readDirectory, type StartRequest } from './read-directory.ts'
 import { openStartingWeights, requireNoSharedExpert, withExpertMark } from './starting-weights.ts'
 import { writeOpening } from './write-opening.ts'
 
-export interface OwnRunInit extends FounderInit, FounderMachine, RoundRequest, SharingInit, Omit<ModelUse, 'expert'> {
+export interface OwnRunInit
+  extends FounderInit,
+    FounderMachine,
+    RoundRequest,
+    Answers,
+    Pick<StartRequest, 'sharedWith'>,
+    Omit<ModelUse, 'expert'> {
   /**
    * The weights to begin with instead of random ones, either already opened or as a path. The path of a stored round
    * makes the next round begin from its model.
@@ -70,7 +79,10 @@ export async function openOwnRun(
   const start = await readStart(given, init, signal)
   const { request, files, weights, router } = start
   const opening = decideOpening(await readDirectory(init.directory, request), request)
-  await confirmFiles(opening, start, init, signal)
+  const exposure = await founderExposure(opening, start, signal)
+  const remember =
+    exposure && (await confirmExposure(init.directory, exposure, { ...init, fingerprint: request.fingerprint }))
+  await confirmSameText(opening, start, init)
 
   const continues = await writeOpening(opening, init)
   const specification = init.audience === 'home' ? await withExpertMark(opening, weights) : opening.specification
@@ -80,6 +92,8 @@ export async function openOwnRun(
   const record = { ...files, named: start.named, fingerprint: request.fingerprint }
   const dataWarning = await recordData(directory.paths, specification, record, textStartOf(init))
   await recordAudience(opening.directory, start)
+  await recordSharedStart(opening, continues, init)
+  await remember?.()
   await recordRequest({ directory: opening.directory, specification }, start.contents)
   await storeTokenizer(directory.paths, start.contents, tokenizerSource)
   if (router) await storeRouter(directory.paths, specification, async () => router)
@@ -124,10 +138,9 @@ async function readStart(given: RunSpecification, init: OwnRunInit, signal: Abor
   return { ...completed, named, sameDataRun, request, files, weights }
 }
 
-/** Asks the questions for which the site's files must be read through. */
-async function confirmFiles(opening: Opening, start: Start, init: OwnRunInit, signal: AbortSignal): Promise<void> {
-  const { request, local, files, sameDataRun } = start
-  if (init.sharedWith !== 'nobody' && request.fingerprint) await confirmRedaction(local.data, files, signal)
+/** Asks before a run is extended on files that may now give other text. */
+async function confirmSameText(opening: Opening, start: Start, init: OwnRunInit): Promise<void> {
+  const { request, files, sameDataRun } = start
   const extended = opening.kind !== 'round' && !start.isResumed && sameDataRun
   if (extended && changesOf(extended.specification, request.asked).length > 0)
     await confirmExtension(extended, files, textStartOf(init))
@@ -139,8 +152,24 @@ const textStartOf = ({ compute, loop, migrate }: OwnRunInit): TextStart => ({
   isAgreed: Boolean(migrate),
 })
 
-async function recordAudience(directory: string, { request: { sharedWith }, weights, files }: Start): Promise<void> {
+async function recordAudience(
+  directory: string,
+  { request: { sharedWith }, weights, files, local }: Start,
+): Promise<void> {
   // Steps made alone on the text that everybody has give a model nothing to hide.
-  const addsNothing = sharedWith === 'nobody' && !weights && !files.data?.some(path => path !== shippedText)
+  const hasOwnFiles = files.data?.some(path => path !== shippedText)
+  const addsNothing = sharedWith === 'nobody' && !weights && !hasOwnFiles && (await markedModels(local)).length === 0
   await recordSharing(directory, addsNothing ? ((await readSharing(directory)) ?? 'anyone') : sharedWith)
+}
+
+/** A stored round keeps the audience that it had, unless the user has now agreed to share its very model. */
+async function recordSharedStart(
+  opening: Opening,
+  continues: Continuation | undefined,
+  { sharedWith }: OwnRunInit,
+): Promise<void> {
+  if (opening.kind !== 'round' || !opening.start || opening.isMoved) return
+  const { directory } = opening.start
+  const folder = directory === opening.last.directory ? continues!.earlier! : directory
+  if (isWider(sharedWith, await readSharing(folder))) await recordSharing(folder, sharedWith)
 }

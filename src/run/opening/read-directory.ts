@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
 import { matchesGlob, sep } from 'node:path'
+import type { SharedWith } from '../../core/model/audience.ts'
 import { type History, readHistory } from '../checkpoint/ancestors.ts'
 import { latestPaged } from '../checkpoint/checkpoint.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
-import { readRecordedSharing, readSharing, type SharedWith, type SharingInit } from '../checkpoint/sharing.ts'
+import { readSharing } from '../checkpoint/sharing.ts'
 import { readRound, type StoredRound } from '../checkpoint/stored-rounds.ts'
 import { changesOf, isFinished, runsFrom, swarmTokens } from '../checkpoint/successor.ts'
 import { dataChange } from '../own-data/data-fingerprint.ts'
@@ -33,7 +34,9 @@ export interface RoundRequest {
 }
 
 /** What a founder asks for. */
-export interface StartRequest extends RoundRequest, RateRequest, SharingInit, Pick<DataRecord, 'data' | 'fingerprint'> {
+export interface StartRequest extends RoundRequest, RateRequest, Pick<DataRecord, 'data' | 'fingerprint'> {
+  /** Who gets the model after this start. */
+  sharedWith: SharedWith
   /** Whether no earlier run names these files. This decides whether data is new where contents cannot be compared. */
   hasOtherPaths: boolean
   /**
@@ -44,7 +47,7 @@ export interface StartRequest extends RoundRequest, RateRequest, SharingInit, Pi
   /** The folder of a stored round to start from. @default the directory's current model */
   from?: string | undefined
   /** The weights to begin with instead of random ones. */
-  weights?: Pick<FirstWeights, 'path' | 'siteExpert'> | undefined
+  weights?: Pick<FirstWeights, 'path' | 'siteExpert' | 'sharedWith'> | undefined
   /** What the enrolled sites last heard, perhaps from another holder of the key. */
   announced?:
     | {
@@ -75,7 +78,7 @@ export interface DirectoryContents {
   /** How far the last run has come. It is read only if settings or data have changed. */
   progress?: { steps: number; tokens: number; isFinished: boolean } | undefined
   /** The round that the request names with `from`. */
-  named?: Omit<HeldRun, 'record'> | undefined
+  named?: StoredRound | undefined
   /** The folders of the rounds that had another learning rate than the request, and show no clear gain. */
   doubtful?: readonly string[] | undefined
   /** The `--weights` that the directory's model began with. They are looked up only if it may start over without any. */
@@ -105,7 +108,7 @@ export async function readDirectory(path: string, request: StartRequest): Promis
     doubtful,
     firstWeights: !weights && (request.startOver || !history.current) ? await firstWeightsOf(root) : undefined,
     progress: last && (await progressOf(last, request)),
-    named: named && { ...named, sharedWith: await readRecordedSharing(named.directory) },
+    named,
     unrelatedFiles: last && unrelatedFiles(last, request.data ?? []),
     foreignWeights:
       weights && !from

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join, relative, resolve, sep } from 'node:path'
-import { unsharedExpert } from '../../pretrained/expert-mark.ts'
-import { expertMarkOfGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { marksOfGguf } from '../../pretrained/gguf/open-gguf.ts'
+import { unsharedExpert } from '../../pretrained/model-marks.ts'
 import { isFirstOfItsModel } from '../checkpoint/ancestors.ts'
 import { listCheckpoints } from '../checkpoint/checkpoint.ts'
 import { latestDirectory } from '../checkpoint/continued-run.ts'
@@ -27,7 +27,7 @@ export async function requireNoSharedExpert(
   if (weights?.siteExpert) throw unsharedExpert(weights.path)
   if ((await storedRuns(directory)).at(-1)?.origin?.siteExpert) throw unsharedExpert(directory)
   for (const { file } of frozenModels(specification)) {
-    const { siteExpert } = await expertMarkOfGguf(await cachedModelPath(file))
+    const { siteExpert } = await marksOfGguf(await cachedModelPath(file))
     if (siteExpert) throw unsharedExpert(file.file)
   }
 }

@@ -1,7 +1,7 @@
 import { answersByKind, type DetailCount } from '../../compute/data/personal/detail-counts.ts'
 import { openRedactor } from '../../compute/data/personal/open-redactor.ts'
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
-import { detailCountText, isPersonal, placeholdersText } from '../../core/events/personal-details.ts'
+import { detailCountText, placeholdersText } from '../../core/events/personal-details.ts'
 import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import { readPersonalDetails, writePersonalDetails } from './details-record.ts'
 
@@ -11,7 +11,6 @@ interface ScannedSite {
   details: readonly DetailCount[] | undefined
   /** Whether the site has made steps before, in this run or one that led to it. */
   hasTrained: boolean
-  isFounder: boolean
 }
 
 export const listOfDetails = (details: readonly DetailCount[]): string =>
@@ -25,7 +24,7 @@ export const REDACT_ADVICE =
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function noteDetails(
-  { directory, config: { own, data }, details, hasTrained, isFounder }: ScannedSite,
+  { directory, config: { own }, details, hasTrained }: ScannedSite,
   telemetry: Telemetry,
 ): Promise<void> {
   const redactor = details && (await openRedactor(own.redaction))
@@ -51,9 +50,6 @@ export async function noteDetails(
     tell(
       'Earlier steps trained without --redact, so the model may still hold personal details. Only a new run in another directory is free of them',
     )
-  const system = isFounder && 'system' in data && data.system
-  if (system && redactor.detector.in(system).some(({ kind }) => isPersonal(kind)))
-    tell("data.system holds personal details. Every site receives the run's settings as they are, also with --redact")
 }
 
 /**

@@ -1,10 +1,10 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import type { GgufWeightFormat } from '../../compute/weights/tensor-format.ts'
 import { MurmurError, usage } from '../../core/errors.ts'
-import type { MayHoldExpert } from '../../pretrained/expert-mark.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import type { FloatDtype } from '../../pretrained/huggingface/write-files.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
+import type { MayHoldExpert } from '../../pretrained/model-marks.ts'
 import { softPromptRefusal } from '../../pretrained/refuse-soft-prompt.ts'
 import { StagedFiles } from '../../pretrained/staged-files.ts'
 import { type AnyModel, isStreamed, streamModel } from '../../pretrained/streamed-model.ts'
@@ -15,6 +15,7 @@ import { onePath } from '../../run/checkpoint/checkpoint-experts.ts'
 import { textModel } from '../../run/checkpoint/checkpoint-model.ts'
 import { withAllShards } from '../../run/checkpoint/checkpoint-shards.ts'
 import { holdsExpert, type OpenedCheckpoint, openForUse } from '../../run/checkpoint/open-checkpoint.ts'
+import { sharingOf } from '../../run/checkpoint/sharing.ts'
 import { runLanguageModel } from '../../run/model/run-language-model.ts'
 import { describeBase } from '../../run/model-files/cached-model-path.ts'
 import { lostSitesOf } from '../../run/records/lost-sites.ts'
@@ -80,7 +81,12 @@ async function stageExport(context: ExportContext, path: string, options: Export
   const onnx =
     options.onnx === undefined
       ? undefined
-      : await writeOnnx(opened, options.onnx, { ...options, ...mark }, context.staged)
+      : await writeOnnx(
+          opened,
+          options.onnx,
+          { ...options, ...mark, sharedWith: await sharingOf(opened) },
+          context.staged,
+        )
   const exported = { checkpoint: opened.path, step: opened.state.step, ...mark, onnx, peft }
   if (options.huggingface === undefined && options.gguf === undefined) return exported
   return { ...exported, ...(await writeLanguageModel(context, await languageModelOf(opened), options, opened)) }
@@ -126,8 +132,8 @@ async function languageModelOf(opened: OpenedCheckpoint): Promise<AnyModel> {
   const { kind } = opened.specification.model
   if (kind === 'adapter') return await streamAdapted(opened)
   const text = kind === 'module' ? undefined : await textModel(opened, {})
-  const siteExpert = holdsExpert(opened)
-  if (text) return { ...runLanguageModel(opened.specification, text, await storedSitePrompt(opened)), siteExpert }
+  const marks = { siteExpert: holdsExpert(opened), sharedWith: await sharingOf(opened) }
+  if (text) return { ...runLanguageModel(opened.specification, text, await storedSitePrompt(opened)), ...marks }
   const message = `Expected a checkpoint of a gpt or llama, got one of kind ${kind}: it can be exported as ONNX`
   throw new MurmurError({ code: 'USAGE', message, details: { kind } })
 }

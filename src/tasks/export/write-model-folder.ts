@@ -16,6 +16,7 @@ import { type AnyModel, isStreamed, tensorReader } from '../../pretrained/stream
 import { writeMerged } from '../../pretrained/transformers/write-merged.ts'
 import { withExpert } from '../../run/adapters/open-adapter.ts'
 import { holdsExpert, type OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { sharingOf } from '../../run/checkpoint/sharing.ts'
 import { readSources } from '../../run/model-files/model-sources.ts'
 
 /**
@@ -31,13 +32,13 @@ export async function writeModelFolder(
   dtype: FloatDtype = 'float32',
   staged?: StagedFiles,
 ): Promise<string[]> {
-  const { settings, memory } = model
+  const { settings, memory, siteExpert, sharedWith } = model
   // A run's own tokenizer file is copied byte for byte, so that its hash stays the same.
   const tokenizer =
     checkpoint?.tokenizer && !checkpoint.specification.base
       ? await tokenizerJson(checkpoint.tokenizer, process.cwd())
       : Buffer.from(JSON.stringify(model.tokenizer.json()))
-  const state = { tensors: memory.layout.tensors, read: tensorReader(model), siteExpert: model.siteExpert }
+  const state = { tensors: memory.layout.tensors, read: tensorReader(model), siteExpert, sharedWith }
   const files =
     isStreamed(model) && model.base.outlined
       ? await writeMerged(folder, model, dtype, signal, staged)
@@ -62,6 +63,7 @@ export async function writeAdapterFolder(
     settings: whole.settings,
     state: whole,
     siteExpert: holdsExpert(checkpoint),
+    sharedWith: await sharingOf(checkpoint),
     kind: transformerOf(model.settings)?.kind,
     embeddingScale: embeddingScale(model),
     base: await baseOf(checkpoint),

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { exportOnnx } from '../../compute/engine/export-onnx.ts'
 import { failedTo } from '../../core/files/storage.ts'
 import { version } from '../../core/version.ts'
-import { expertMetadata, type MayHoldExpert } from '../../pretrained/expert-mark.ts'
+import { type ModelMarks, marksMetadata } from '../../pretrained/model-marks.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { inferenceOf, type ModelPlaces } from '../../run/checkpoint/checkpoint-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
@@ -24,7 +24,7 @@ export interface WrittenOnnx {
 export async function writeOnnx(
   opened: OpenedCheckpoint,
   path: string,
-  options: OnnxOptions & MayHoldExpert,
+  options: OnnxOptions & ModelMarks,
   staged: StagedFiles,
 ): Promise<WrittenOnnx> {
   const inference = await inferenceOf(opened, options.context, options)
@@ -37,7 +37,7 @@ export async function writeOnnx(
       'murmuration.name': name,
       'murmuration.step': String(opened.state.step),
       'murmuration.model': JSON.stringify(model),
-      ...expertMetadata(options),
+      ...marksMetadata(options),
       ...(data.kind === 'text' && { 'murmuration.tokenizer': describeTokenizer(data.tokenizer) }),
     },
   })

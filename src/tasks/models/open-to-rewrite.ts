@@ -1,4 +1,4 @@
-import type { MayHoldExpert } from '../../pretrained/expert-mark.ts'
+import type { MayHoldExpert } from '../../pretrained/model-marks.ts'
 import { refuseSoftPrompt } from '../../pretrained/refuse-soft-prompt.ts'
 import { ownDefaults, sharedChat } from '../../run/adapters/trained-chat.ts'
 import { type OpenedLanguageModel, openLanguageModel } from '../../run/model/open-language-model.ts'

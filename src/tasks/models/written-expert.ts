@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { MayHoldExpert } from '../../pretrained/expert-mark.ts'
+import type { MayHoldExpert } from '../../pretrained/model-marks.ts'
 import type { Reporter } from '../context.ts'
 
 /**

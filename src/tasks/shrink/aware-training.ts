@@ -142,7 +142,12 @@ export async function openAwareTraining(
     learningRate: specification.optimizer.learningRate,
     async train(launch) {
       await readGgufParameters(await cachedModelPath(specification.teacher!), model.memory)
-      await trainInPlace(model, specification, { ...launch, reading, directory: join(attempts, attempt) }, signal)
+      await trainInPlace(
+        model,
+        specification,
+        { ...launch, reading, keepsDetails: init.redact === false, directory: join(attempts, attempt) },
+        signal,
+      )
     },
     remove: () => rm(attempts, { recursive: true }).then(removeIfEmpty),
   }

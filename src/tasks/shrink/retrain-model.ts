@@ -20,7 +20,7 @@ export interface RetrainInit extends TrainInPlaceInit {
   data?: object | undefined
 }
 
-export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum' | 'reading'> {
+export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum' | 'reading' | 'keepsDetails'> {
   /** The run directory. An interrupted run continues there. */
   directory: string
   /** The number of compute threads. @default the machine's cores, shared with its other peers */
@@ -69,6 +69,7 @@ export async function trainInPlace(
     weights: weightsOf(model),
     sinks: [{ write }],
     admission: init.admission,
+    keepsDetails: init.keepsDetails,
     // Those who join only speed the training up, and the caller still has to write the model.
     quorum: init.quorum ?? 1,
     allowMissing: true,

@@ -49,6 +49,7 @@ export async function retrainVariant(
     {
       ...{ steps, data, threads, network, onInvitation },
       reading: withRemembered({ reading: { redaction: await redactionOf(init) } }, { reading: { redaction } }).reading,
+      keepsDetails: init.redact === false,
       teacher: join(folder, teacher.file),
       directory: join(own, run),
       onProgress: (step, loss) => onProgress(task(`, loss ${loss.toFixed(2)}`), step / steps),

@@ -39,6 +39,8 @@ export interface JoinSettings {
   files: readonly File[]
   /** Whether the others may learn the size of these files, and the scores on them. */
   sharesScores: boolean
+  /** Whether the person, having been asked, agrees to what these files expose. */
+  acceptsExposure?: boolean | undefined
   /** What this device has done for the run on earlier visits. */
   earlier?: Tally | undefined
 }

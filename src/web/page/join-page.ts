@@ -52,8 +52,8 @@ export function joinPage(): { start(): void } {
 
   function joinSettings(): JoinSettings {
     const { run, tally: earlier } = session
-    const { sharesScores } = files
-    return { ...settings.read(), microBatches: run?.microBatches ?? 1, files: files.files, sharesScores, earlier }
+    const own = { files: files.files, sharesScores: files.sharesScores, acceptsExposure: files.acceptsExposure }
+    return { ...settings.read(), microBatches: run?.microBatches ?? 1, ...own, earlier }
   }
 
   function onChoice(): void {
@@ -89,6 +89,7 @@ export function joinPage(): { start(): void } {
 
   function onFailure(failure: Failure): void {
     const ofFiles = files.files.length > 0 ? filesProblem(failure) : undefined
+    if (failure.code === 'ANSWER_NEEDED') files.ask()
     if (isOfDevice(failure) && settings.giveUpGpu()) void look()
     else if (ofFiles) refuseFiles(ofFiles)
     else fail(problemOf(failure))

@@ -8,6 +8,10 @@ export interface OwnFiles {
   readonly files: readonly File[]
   /** Whether the person lets the others know the files' size, and the scores on them. */
   readonly sharesScores: boolean
+  /** Whether the person has agreed to what `ask` showed about these very files. */
+  readonly acceptsExposure: boolean
+  /** Offers to train on the files in spite of the reported problem. */
+  ask(): void
   /** Opens the browser's dialogue for choosing files. */
   choose(): void
   /** Shows the problem that the peer found when it read the files. */
@@ -21,6 +25,8 @@ export function ownFiles(changed: () => void): OwnFiles {
   const input = byId('pick', HTMLInputElement)
   const list = byId('files', HTMLUListElement)
   const shares = byId('shares-scores', HTMLInputElement)
+  const accepts = byId('accepts-exposure', HTMLInputElement)
+  const question = byId('exposure', HTMLElement)
   let files: readonly File[] = []
 
   async function add(more: Iterable<File>): Promise<void> {
@@ -41,6 +47,8 @@ export function ownFiles(changed: () => void): OwnFiles {
 
   function replace(next: readonly File[]): void {
     files = next
+    accepts.checked = false
+    question.hidden = true
     list.replaceChildren(...files.map(row))
     changed()
   }
@@ -59,7 +67,7 @@ export function ownFiles(changed: () => void): OwnFiles {
     void add([...(input.files ?? [])])
     input.value = '' // the same file can be chosen again
   })
-  shares.addEventListener('change', changed)
+  for (const box of [shares, accepts]) box.addEventListener('change', changed)
   acceptDrops(dropped => void add(dropped))
   return {
     get files() {
@@ -67,6 +75,12 @@ export function ownFiles(changed: () => void): OwnFiles {
     },
     get sharesScores() {
       return shares.checked
+    },
+    get acceptsExposure() {
+      return accepts.checked
+    },
+    ask() {
+      question.hidden = false
     },
     choose: () => input.click(),
     report(problem) {

@@ -28,6 +28,11 @@ export function serverProblem(error: unknown): Problem {
 /** Says what is wrong with the person's own files, or returns undefined if a failure has another cause. */
 export function filesProblem({ code, message, details }: Failure): string | undefined {
   if (code === 'DATA_INVALID') return message
+  if (code === 'ANSWER_NEEDED') {
+    // The message names flags, which a page does not have.
+    const questions = [details, ...((details.more ?? []) as (typeof details)[])]
+    return `${questions.map(({ situation }) => situation).join(' ')} Remove the files, or agree below and start again.`
+  }
   if (code !== 'CORPUS_TOO_SMALL') return undefined
   // Without figures, the message says why each example was skipped.
   if (Object.keys(details).length === 0) return message

@@ -1,5 +1,6 @@
 import { errorToData, MurmurError } from '../../core/errors.ts'
 import type { StateEvent, TelemetryEvent } from '../../core/events/telemetry.ts'
+import { answerNeeded } from '../../core/question.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import type { JoinSettings, PageMessage, PeerMessage, PeerState } from '../api/page-protocol.ts'
@@ -85,6 +86,10 @@ export class Session {
   async #join(settings: JoinSettings, signal: AbortSignal): Promise<void> {
     this.#enter('preparing')
     await this.#close()
+    if (settings.files.length > 0) {
+      const questions = await (await import('./file-questions.ts')).fileQuestions(settings, this.#invitation!, signal)
+      if (questions.length > 0) throw answerNeeded(...questions)
+    }
     const files = settings.files.length > 0 || !this.#text ? settings.files : await loadRunText(this.#text, signal)
     const readTraffic = () => ({ ms: systemClock.now(), bytes: trafficBytes() })
     const progress = new PageProgress(readTraffic, this.#progress?.read().tally ?? settings.earlier)

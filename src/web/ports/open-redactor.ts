@@ -1,2 +1,2 @@
-/** A page scans nothing: the patterns would not fit into its bundle. */
+/** A page's trainer scans nothing: `file-questions.ts` has done that, and only it loads the patterns. */
 export const openRedactor = async (): Promise<undefined> => undefined

@@ -15,6 +15,7 @@ export type StandIns = [
   StandIn<typeof import('../../compute/data/files/node-readers.ts'), typeof import('./node-readers.ts')>,
   StandIn<typeof import('../../compute/data/paths/find-documents.ts'), typeof import('./find-documents.ts')>,
   StandIn<typeof import('../../compute/data/personal/open-redactor.ts'), typeof import('./open-redactor.ts')>,
+  StandIn<typeof import('../../compute/data/personal/read-rules.ts'), typeof import('./read-rules.ts')>,
   StandIn<typeof import('../../peer/shards/open-hosting.ts'), typeof import('./open-hosting.ts')>,
   StandIn<typeof import('../../compute/data/images/idx.ts'), typeof import('./images.ts')>,
   StandIn<typeof import('../../compute/data/images/read-image-folders.ts'), typeof import('./images.ts')>,

@@ -87,6 +87,7 @@ const OF_PEER: Record<string, Effect> = {
   '--no-start-over': { startOver: false },
   '--public': { public: true },
   '--share-model': { shareModel: true },
+  '--share-settings': { shareSettings: true },
   '--accept-exposure': { acceptExposure: true },
   '--no-train': { train: false },
 }

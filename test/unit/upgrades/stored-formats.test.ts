@@ -37,6 +37,7 @@ import { allowsCopies } from '../../../src/run/model-files/allowed-copies.ts'
 import { convertedFolder } from '../../../src/run/model-files/converted-folder.ts'
 import { ModelCache } from '../../../src/run/model-files/model-cache.ts'
 import { readSources, storeSources } from '../../../src/run/model-files/model-sources.ts'
+import { readConsent } from '../../../src/run/own-data/consent-record.ts'
 import { readDataRecord } from '../../../src/run/own-data/data-record.ts'
 import { readPersonalDetails } from '../../../src/run/own-data/details-record.ts'
 import { readEvents } from '../../../src/run/records/read-events.ts'
@@ -97,6 +98,7 @@ const cases: Record<StoredFormat, Case> = {
     newer: json,
     read: path => readLoopComparison(path, 'c2e941eff2516c8c56d3d872990bff2ac55d042241c92496ed381e3eda84f408'),
   },
+  consent: { fixture: 'formats/consent.json', newer: json, read: (_, { root }) => readConsent(root) },
   conversion: {
     fixture: 'formats/conversion',
     newer: tagged,

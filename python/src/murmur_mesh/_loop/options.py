@@ -72,6 +72,8 @@ class Options(TypedDict, total=False):
     """Your copy of the file that the run's `averaging.module` names."""
     accept_exposure: bool
     """True lets `join` take part although the run is public, so that anyone gets this site's updates."""
+    share_settings: bool
+    """True lets `start` send the run's settings although they hold personal details."""
     migrate: bool
     """True goes on with a stored run that cannot train exactly as it began. `AnswerNeeded` says when, and why."""
     tensorboard: str | os.PathLike[str] | None

@@ -1,7 +1,8 @@
 import { listSome, plural } from '../files/invalid-data.ts'
 import type { SurveyedFile } from '../files/survey-files.ts'
 import type { Segment } from '../partitions/partition.ts'
-import { type DetailCount, sumDetails } from '../personal/detail-counts.ts'
+import type { DetailCount } from '../personal/detail-counts.ts'
+import { type DistinctDetail, DistinctDetails } from '../personal/distinct-details.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
 import { byteTokenizer } from '../tokenizers/byte-tokenizer.ts'
 import { tokenisedCorpus } from '../tokens/token-cache.ts'
@@ -116,15 +117,21 @@ async function tokensOf(
   }
 }
 
-/** Counts the personal details in the training and validation files. @throws MurmurError `DATA_INVALID` */
+/** Lists the different personal details in the training and validation files. @throws MurmurError `DATA_INVALID` */
 export async function scanDetails(
   { files, validation, content }: TextFiles,
   settings: TextInput['settings'],
   cache: TextInput['cache'],
-): Promise<DetailCount[]> {
-  const detailsOf = async (files: SurveyedFile[]) =>
-    (await scan(scanSource({ files, content }, settings), cache)).details
-  return sumDetails(await detailsOf(files), validation && (await detailsOf(validation)))
+): Promise<DistinctDetail[]> {
+  const source = scanSource({ files: [...files, ...(validation ?? [])], content }, settings)
+  const details = new DistinctDetails()
+  const listing: TokenSource = {
+    ...source,
+    id: `distinct ${source.id}`,
+    write: (file, sink) => source.write(file, { ...sink, noteDetail: (detail, place) => details.add(detail, place) }),
+    distinct: () => details.list(),
+  }
+  return (await scan(listing, cache)).distinct ?? []
 }
 
 /** Reads all files of a source that writes no tokens. For a large corpus, the cache remembers what was found. */

@@ -12,7 +12,7 @@ export interface DetailCount {
   places: string[]
 }
 
-export interface CountedDetail {
+interface CountedDetail {
   kind: string
   marksAnswer?: boolean
 }

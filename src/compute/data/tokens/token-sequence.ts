@@ -2,6 +2,7 @@ import { type Corpus, indexAt, startsOf } from '../documents/corpus.ts'
 import type { FoundPrompt } from '../examples/site-prompt.ts'
 import type { Segment } from '../partitions/partition.ts'
 import type { DetailCount } from '../personal/detail-counts.ts'
+import type { DistinctDetail } from '../personal/distinct-details.ts'
 
 /** A corpus as one sequence of tokens, read from disk by position. */
 export interface TokenSequence {
@@ -39,6 +40,8 @@ export interface TokenNotes extends Partial<Record<Omission, { count: number; fi
   unread?: string[]
   /** Personal details; absent if none were found. */
   details?: DetailCount[] | undefined
+  /** The different ones, in a scan that tells them apart. */
+  distinct?: DistinctDetail[] | undefined
   /** What the examples have in common. */
   prompt?: FoundPrompt | undefined
   /** The first place of each class of which no example fits the context. */

@@ -1,8 +1,9 @@
 import { nextTurn } from '../../../core/time/next-turn.ts'
 import type { DataFile } from '../files/data-file.ts'
 import { describePlace, listSome, type Place, plural, withoutEscapes } from '../files/invalid-data.ts'
-import { type CountedDetail, countDetail } from '../personal/detail-counts.ts'
+import { countDetail } from '../personal/detail-counts.ts'
 import type { Redaction } from '../personal/redaction.ts'
+import type { Detail } from '../personal/redactor.ts'
 import type { Omission, TokenNotes } from './token-sequence.ts'
 
 const REPORT_BYTES = 16 * 1024
@@ -46,6 +47,7 @@ export interface TokenSource {
   /** What the examples have in common, once all files are written. */
   prompt?(): TokenNotes['prompt']
   lostClasses?(): TokenNotes['lostClasses']
+  distinct?(): TokenNotes['distinct']
 }
 
 export interface TokenSink {
@@ -54,7 +56,7 @@ export interface TokenSink {
   /** Ends a document. @param example for an example, how many tokens the loss counts, and the hash of its content */
   endDocument(example?: { trained: number; hash: number }): void
   noteUnread(names: readonly string[]): void
-  noteDetail(detail: CountedDetail, place: Place): void
+  noteDetail(detail: Detail, place: Place): void
   /** Notes a record that is not trained on as written. @param length the context that the record needs, in tokens */
   note(omission: Omission, place: Place, length?: number): Promise<void>
   /** Takes the bytes of the current file that have been read. */
@@ -118,6 +120,7 @@ export async function tokenise(
   }
   if (source.prompt) notes.prompt = source.prompt()
   if (source.lostClasses) notes.lostClasses = source.lostClasses()
+  if (source.distinct) notes.distinct = source.distinct()
   return unread.size > 0 ? { ...notes, unread: [...unread] } : notes
 }
 

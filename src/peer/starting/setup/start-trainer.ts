@@ -122,7 +122,7 @@ export async function startBuiltIn(
   await restoreExpert(trainer, peer, resumed, telemetry)
   signal.throwIfAborted()
   const { dataShare, details } = trainer.description
-  await noteDetails({ directory: directory.paths.root, config, details, hasTrained, isFounder: !peer.joins }, telemetry)
+  await noteDetails({ directory: directory.paths.root, config, details, hasTrained }, telemetry)
   await init.onReady?.({ partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer, transport, telemetry })
   return { trainer, resumed, experts }
 }

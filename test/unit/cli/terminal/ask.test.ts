@@ -7,11 +7,11 @@ const question = { situation: 'The text has changed.', question: 'Train on?', fl
 
 const choice = { ...question, flag: '--round 2', otherwise: '--directory my runs' }
 
-function scene(typed: string, asked: Question = question) {
+function scene(typed: string, asked: Question = question, ...more: Question[]) {
   const calls: string[] = []
   const output = new PassThrough({ encoding: 'utf8' })
   const command = async (args: readonly string[]) => {
-    if (calls.push(args.join('|')) === 1) throw answerNeeded(asked)
+    if (calls.push(args.join('|')) === 1) throw answerNeeded(asked, ...more)
   }
   return { calls, command, output, terminal: { input: Readable.from([typed]), output } }
 }
@@ -21,6 +21,12 @@ test('yes repeats the command with the flag, in front of the operands', async t 
   await withAnswers(command, ['start', '--', 'run.yaml'], terminal)
   t.deepEqual(calls, ['start|--|run.yaml', 'start|--migrate|--|run.yaml'])
   t.is(output.read(), 'The text has changed.\nTrain on? [y/N] ')
+})
+
+test('all open questions are asked before the command is repeated', async t => {
+  const { calls, command, terminal } = scene('y\nn\n', question, choice)
+  await withAnswers(command, ['start'], terminal)
+  t.deepEqual(calls, ['start', 'start|--migrate|--directory|my runs'])
 })
 
 test('any other answer, or none, cancels the command', async t => {

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { acceptTerms, objectionsTo, requireTerms } from '../../../../src/peer/rounds/terms.ts'
+import { acceptTerms, objectionsTo, requireTerms, reviewTerms } from '../../../../src/peer/rounds/terms.ts'
 import { requireMasksRetained } from '../../../../src/run/specification/inherited-masks.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
@@ -55,19 +55,23 @@ test('a founder keeps its masks unless it declines them by name', t => {
 })
 
 test('a site with data of its own is asked once for each way in which a run exposes that', async t => {
-  const root = folderWith({})
+  const [root, init] = [folderWith({}), { isEnrolled: false, isTrained: false, hasOwnData: true }]
   const join = (key: string | null, more: object = {}) =>
-    requireTerms(root, termsOf('stages: 2', key), { isEnrolled: false, isTrained: false, hasOwnData: true, ...more })
+    requireTerms(root, termsOf('stages: 2', key), { ...init, ...more })
   await join(null, { hasOwnData: false })
-  for (const _ of [1, 2])
-    await t.throwsAsync(join('k'), { code: 'ANSWER_NEEDED', message: /^The hosts of the other stages.*text\. Nothing/ })
+  for (const _ of [1, 2]) {
+    const { ways, refuse } = await reviewTerms(root, termsOf('stages: 2', 'k'), init)
+    t.deepEqual(ways, ['stage'])
+    await refuse()
+  }
+  await t.throwsAsync(join('k'), { code: 'TERMS_REFUSED' })
   t.like(await acceptTerms(root), [{ kind: 'exposure', changes: [{ key: 'stages', to: 2 }] }])
   await join('k', { hasOwnData: false })
   await join('k')
   await t.throwsAsync(join(null, { acceptExposure: true }), { code: 'TERMS_REFUSED' })
 
-  const [open, init] = [folderWith({}), { isEnrolled: false, isTrained: false, hasOwnData: true }]
-  await t.throwsAsync(requireTerms(open, termsOf('', null), init), { message: /^The run is public/ })
+  const open = folderWith({})
+  t.deepEqual((await reviewTerms(open, termsOf('', null), init)).ways, ['public'])
   await requireTerms(open, termsOf('', null), { ...init, acceptExposure: true })
   await requireTerms(open, termsOf('', null), init)
 })
