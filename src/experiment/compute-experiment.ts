@@ -8,6 +8,7 @@ import { clashingMetric } from './report/csv.ts'
 import { writeReport } from './report/write-report.ts'
 import { finalScore, LOSS, measuredScore, metricsIn, plainScore, TRAINING_LOSS } from './score.ts'
 import type { Experiment, Settings, Treatment } from './specification/experiment.ts'
+import { type RuleCopies, readRules, savedText } from './specification/saved-experiment.ts'
 import { chooseCandidate } from './tuning.ts'
 
 export interface ComputeExperimentInit extends RecordedCellsInit {
@@ -72,6 +73,7 @@ class ExperimentRun {
   readonly #experiment: Experiment
   readonly #init: ComputeExperimentInit
   readonly #cells: RecordedCells
+  #rules: RuleCopies = new Map()
 
   constructor(experiment: Experiment, init: ComputeExperimentInit) {
     this.#experiment = experiment
@@ -81,6 +83,7 @@ class ExperimentRun {
 
   async run(): Promise<ExperimentOutcome> {
     const { treatments, seeds } = this.#experiment
+    this.#rules = await readRules(this.#experiment)
     const chosen = await this.#tune()
     const all = await Promise.all(
       treatments.flatMap((treatment, i) => seeds.map(seed => this.#cells.cell(treatment, chosen[i]!.settings, seed))),
@@ -164,9 +167,13 @@ class ExperimentRun {
   }
 
   async #report(cells: readonly FinishedCell[]): Promise<string> {
+    const records = cells.map(({ record }) => record)
+    const seeds = records.map(({ seed }) => seed)
+    const text = savedText(this.#experiment, this.#rules, seeds)
     return await writeReport(this.#init.directory, {
-      specification: { ...this.#experiment, timeLabel: this.#init.timeLabel },
-      records: cells.map(({ record }) => record),
+      specification: { ...this.#experiment, text, timeLabel: this.#init.timeLabel },
+      records,
+      rules: [...this.#rules.values()],
     })
   }
 

@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { requireEngine } from '../core/distribution.ts'
 import { systemClock } from '../core/time/clock.ts'
 import type { Override } from '../run/specification/overrides.ts'
@@ -35,7 +35,13 @@ export async function prepareExperiment(
 ): Promise<PreparedExperiment> {
   const read = await loadExperiment(source, overrides)
   if (!read.command) requireEngine('An experiment without `command`')
-  const origin = { path: typeof source === 'string' ? source : undefined, overrides }
+  // Data is looked up beside the file, or in the `folder` that it names.
+  const file = typeof source === 'string' ? source : undefined
+  const isApart = read.folder !== undefined && read.folder !== resolve(read.ruleFolder)
+  const origin = {
+    path: isApart ? join(read.folder!, basename(file ?? 'experiment')) : file,
+    overrides: read.overrides,
+  }
   const whole = read.command ? read : await identifyRuns(read, origin, init)
   const count = seeds ?? whole.seeds.length
   if (count > whole.seeds.length)

@@ -35,7 +35,7 @@ export function addCompare(program: Command, run: Runner): void {
 async function compare(context: CommandContext, options: ArmOptions, given: string): Promise<void> {
   const path = await (await import('../../run/checkpoint/continued-run.ts')).chosenRun(given)
   const { runArms } = await import('../../tasks/compare/run-arms.ts')
-  const { ARM_LEGEND, armTables } = await import('../../tasks/compare/arm-comparison.ts')
+  const { armLegend, armTables } = await import('../../tasks/compare/arm-comparison.ts')
   const { armPath } = await import('../../tasks/compare/arm-store.ts')
   const { SHARED_ROWS } = await import('../../tasks/facts/report-text.ts')
   const { table } = await import('../terminal/table.ts')
@@ -44,7 +44,7 @@ async function compare(context: CommandContext, options: ArmOptions, given: stri
   context.output.result({ ...arms, paths }, () =>
     [
       ...armTables(arms).flatMap(({ heading, titles, rows }) => [heading, ...table(titles, rows), '']),
-      ARM_LEGEND,
+      armLegend(arms),
       `\`${commandName()} serve\` and \`export\` take ${paths.alone} and ${paths.personal} like any run.`,
       ...arms.notes,
       SHARED_ROWS,

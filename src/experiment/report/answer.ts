@@ -7,13 +7,14 @@ import { type ArmResult, countApart, hasRounds } from './arm-result.ts'
 import { quoteConditions } from './condition-groups.ts'
 import { type Measure, measureOf } from './measure.ts'
 import type { ReportSpecification } from './report-specification.ts'
+import { inequality } from './setup-notes.ts'
 
 /** With more arms than this, a sentence counts them instead of naming them. */
 const MOST_NAMES = 3
 
 /**
  * The experiment's result, in one line for each set of conditions. It calls an arm the best only if the 95% interval of
- * its paired difference to every other arm excludes zero.
+ * its paired difference to every other arm excludes zero, and never beside a failed cell or an unequal one.
  */
 export function answer({ specification, groups }: Pick<Analysis, 'specification' | 'groups'>): string {
   if (specification.answer !== undefined) return specification.answer
@@ -43,6 +44,11 @@ function seedsOf(groups: readonly GroupResult[]): string {
 
 function comparison(group: GroupResult): string {
   const { specification } = group
+  // An arm that failed might have been the best.
+  const failed = group.arms.filter(arm => arm.failed.length > 0)
+  const cells = group.arms.flatMap(({ comparable }) => [...comparable.values()])
+  const flaw = failed.length > 0 ? `not every run of ${names(failed)} finished` : inequality(cells)
+  if (flaw) return `no arm can be ranked, because ${flaw}`
   const measure = measureOf(group.arms, specification, specification.measure)
   const common = group.arms.filter(arm => hasRun(arm) && countApart(arm) === 0)
   const ran = common.filter(arm => !measure.needsRounds || hasRounds(arm))

@@ -5,20 +5,12 @@ import type { Analysis } from './analysis.ts'
 export function setupWarnings({ records }: Analysis): string[] {
   const partial = records.filter(record => heldPartitions(record) < (record.data?.partitions ?? 0))
   const unused = Map.groupBy(partial, record => `${heldPartitions(record)} of ${record.data!.partitions}`)
-  const begun = Map.groupBy(
-    records.filter(({ start }) => start),
-    ({ seed, conditions, start }) => JSON.stringify([seed, conditions, start!.parameters]),
-  )
-  const unlike = [...begun.values()].filter(cells => new Set(cells.map(({ start }) => start!.checksum)).size > 1)
-  const ofOneData = Map.groupBy(
-    records.filter(({ scored }) => scored),
-    ({ seed, scored }) => `${seed} ${scored!.data}`,
-  )
-  const apart = [...ofOneData.values()].filter(cells => new Set(cells.map(({ scored }) => scored!.checksum)).size > 1)
+  const unlike = begunApart(records)
+  const apart = scoredApart(records, ({ seed, scored }) => `${seed} ${scored!.data}`)
   return [
     ...(apart.length > 0
       ? [
-          `The cells of ${armsOf(apart.flat())} were not all scored on the same examples, because they differ in \`test\`, in the context or in how the data is held out.`,
+          `The cells of ${armsOf(apart)} were not all scored on the same examples, because they differ in \`test\`, in the context or in how the data is held out.`,
         ]
       : []),
     ...Array.from(
@@ -28,10 +20,35 @@ export function setupWarnings({ records }: Analysis): string[] {
     ),
     ...(unlike.length > 0
       ? [
-          `The arms ${armsOf(unlike.flat())} did not all begin from the same weights. Seed the script's model with MURMUR_SEED.`,
+          `The arms ${armsOf(unlike)} did not all begin from the same weights. Seed the script's model with MURMUR_SEED.`,
         ]
       : []),
   ]
+}
+
+/** Says why the cells of one set of conditions cannot be compared, as in "a and b began from different weights". */
+export function inequality(records: readonly CellRecord[]): string | undefined {
+  const [apart, unlike] = [scoredApart(records, ({ seed }) => `${seed}`), begunApart(records)]
+  if (apart.length > 0) return `${armsOf(apart)} were scored on different examples`
+  return unlike.length > 0 ? `${armsOf(unlike)} began from different weights` : undefined
+}
+
+type Key = (record: CellRecord) => string | undefined
+
+const scoredApart = (records: readonly CellRecord[], alike: Key): CellRecord[] =>
+  differing(records, alike, ({ scored }) => scored?.checksum)
+
+const begunApart = (records: readonly CellRecord[]): CellRecord[] =>
+  differing(
+    records,
+    ({ seed, conditions, start }) => JSON.stringify([seed, conditions, start!.parameters]),
+    ({ start }) => start?.checksum,
+  )
+
+/** Returns the cells whose checksum is not that of all others which are `alike`. Cells without one are left out. */
+function differing(records: readonly CellRecord[], alike: Key, checksum: Key): CellRecord[] {
+  const groups = Map.groupBy(records.filter(checksum), alike)
+  return [...groups.values()].filter(cells => new Set(cells.map(checksum)).size > 1).flat()
 }
 
 /** Says for each arm with failed cells how many failed, and why the first one did. */

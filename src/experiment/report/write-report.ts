@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/files/storage.ts'
 import type { CellRecord } from '../cell-record.ts'
@@ -19,6 +19,8 @@ export interface ReportInit {
   specification: ReportSpecification
   /** The records of all cells that have run, in any order. */
   records: readonly CellRecord[]
+  /** The copies of the averaging rules that the specification's text names. @default none */
+  rules?: readonly { path: string; content: Uint8Array }[]
 }
 
 /** Texts by path within the report's folder. The same records give the same bytes. */
@@ -28,14 +30,15 @@ const FIGURES = 'figures'
 const FILE_WIDTH = 720
 
 /**
- * Writes `report.html`, `figures/*.svg`, `records.csv`, `summary.csv`, `sites.csv`, `cells.json` and `specification.yaml`. Replaces all of them
+ * Writes `report.html`, `figures/*.svg`, `records.csv`, `summary.csv`, `sites.csv`, `cells.json`, `specification.yaml` and its `rules/`. Replaces all of them
  * or, if the disk is full, none.
  * @returns the path of report.html
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function writeReport(directory: string, init: ReportInit): Promise<string> {
-  const files = [...renderReport(init)].map(([name, content]) => ({ path: join(directory, name), content }))
-  const folders = [directory, join(directory, FIGURES)]
+  const rules = new Map(init.rules?.map(({ path, content }) => [path, content]))
+  const files = [...rules, ...renderReport(init)].map(([name, content]) => ({ path: join(directory, name), content }))
+  const folders = new Set([directory, join(directory, FIGURES), ...files.map(({ path }) => dirname(path))])
   try {
     for (const folder of folders) await makeDirectory(folder)
     await replaceAll(files)
@@ -47,7 +50,7 @@ export async function writeReport(directory: string, init: ReportInit): Promise<
 }
 
 /** Writes all files under temporary names before it renames the first one. */
-async function replaceAll([first, ...rest]: readonly { path: string; content: string }[]): Promise<void> {
+async function replaceAll([first, ...rest]: readonly { path: string; content: string | Uint8Array }[]): Promise<void> {
   if (!first) return
   await replaceFile(first.path, async temporary => {
     await writeFile(temporary, first.content, { flush: true })

@@ -129,6 +129,18 @@ export const experimentSchema = z.strictObject({
   description: prose(2000).optional(),
   /** A shell command that trains one site, in place of a built-in model. It runs in the folder of the experiment's file. */
   command: prose(4000).optional(),
+  /** The folder for the `command`, data and recorded runs, if that is not the folder of the experiment's file. */
+  folder: path().optional(),
+  /** Settings with priority over those of every arm, each written as after `--set`. */
+  set: z
+    .array(
+      z
+        .string()
+        .regex(/^[^=\s]+=/)
+        .register(keyDocumentation, { description: 'A setting.', form: 'key=value' }),
+    )
+    .max(1000)
+    .optional(),
   /** What the answer compares. By default time to target if there is a target, else loss at equal tokens. */
   measure: prose(100).optional(),
   /** Which way the metric that `measure` names is better. By default higher, unless it is named like an error. */

@@ -84,6 +84,12 @@ export interface Experiment extends Omit<ExperimentDefinition, 'seeds' | 'arms' 
   otherSeeds?: readonly number[]
   /** The experiment's YAML, as it was written. */
   text: string
+  /** The settings of its `set`, and then those given beside it. */
+  overrides: readonly Override[]
+  /** The absolute path of the folder for the `command`, data and recorded runs. Undefined if no file or command needs one. */
+  folder?: string | undefined
+  /** The folder of the experiment's file, which the paths of rules start from. */
+  ruleFolder: string
 }
 
 interface ParseExperimentInit {
@@ -91,7 +97,7 @@ interface ParseExperimentInit {
   recordings?: FindRecording
   /** Settings of the run or beside it, with priority over those of every arm. @default none */
   overrides?: readonly Override[]
-  /** The folder in which the `command` runs, and which the paths of rules and recorded runs start from. @default that of `path` */
+  /** The folder of the experiment's file. @default that of `path` */
   folder?: string | undefined
 }
 
@@ -104,7 +110,6 @@ export async function readExperiment(
   path: string,
   init: Omit<ParseExperimentInit, 'recordings'> = {},
 ): Promise<Experiment> {
-  const { folder = dirname(path) } = init
   const named = new Map<string, Recording | undefined>()
   const placeholder = recordingOf([{ peer: '', began: 0, steps: [1], exchanges: [] }])
   const findNames = (trace: string) => {
@@ -113,6 +118,7 @@ export async function readExperiment(
   }
   const experiment = parseExperiment(text, path, { ...init, recordings: findNames })
   if (named.size === 0) return experiment
+  const { folder = dirname(path) } = experiment
   for (const trace of named.keys()) named.set(trace, await readRecording(resolve(folder, expandHome(trace))))
   return parseExperiment(text, path, { ...init, recordings: trace => named.get(trace)! })
 }
@@ -126,7 +132,7 @@ export async function readExperiment(
 export function parseExperiment(
   text: string,
   path: string,
-  { recordings = noRecording, overrides = [], folder = dirname(path) }: ParseExperimentInit = {},
+  { recordings = noRecording, overrides: given = [], folder: fileFolder }: ParseExperimentInit = {},
 ): Experiment {
   const source = new YamlSource(text, path, MAXIMUM_BYTES)
   const value = migrateExperiment(source.value())
@@ -138,7 +144,10 @@ export function parseExperiment(
   const target = readTarget(definition)
   if ('problem' in target) throw source.problem([target.problem])
   const { seeds, arms, command, baseline = arms[0]!.name } = definition
-  const program = command === undefined ? undefined : { command, folder: resolve(folder) }
+  const ruleFolder = fileFolder ?? dirname(path)
+  const folder = resolve(ruleFolder, expandHome(definition.folder ?? '.'))
+  const program = command === undefined ? undefined : { command, folder }
+  const overrides = [...(definition.set ?? []).map(overrideOf), ...given]
   const divided = divideOverrides(overrides)
   const judgesSites = sitesOf(measuredScore(definition)) !== undefined
   /** The kinds of data for which some cell sets `evaluation.batches`. */
@@ -165,7 +174,7 @@ export function parseExperiment(
         }
         if (judgesSites && checked.settings.peers > ALL_EVALUATED) checked.settings.scoresAllSites = true
         if (checked.setsBatches) sized.add(checked.settings.run.data.kind)
-        return withRule(checked.settings, folder)
+        return withRule(checked.settings, ruleFolder)
       }),
     })),
   )
@@ -177,8 +186,16 @@ export function parseExperiment(
     seeds: typeof seeds === 'number' ? Array.from({ length: seeds }, (_, i) => i + 1) : seeds,
     arms: arms.map(arm => arm.name),
     treatments: program ? treatments : withSharedScoring(treatments, sized),
-    text: overrides.map(({ from }) => `# Run with ${from.replaceAll(/\s+/g, ' ')}\n`).join('') + text,
+    text,
+    overrides,
+    folder: (fileFolder ?? definition.folder ?? command) === undefined ? undefined : folder,
+    ruleFolder,
   }
+}
+
+function overrideOf(assignment: string): Override {
+  const at = assignment.indexOf('=')
+  return { key: assignment.slice(0, at), value: assignment.slice(at + 1), from: `set: ${assignment}` }
 }
 
 /** The experiment with only some arms to run. @throws MurmurError `USAGE` if it has no such arm */

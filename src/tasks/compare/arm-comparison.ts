@@ -14,8 +14,10 @@ export const ARMS = ['base', 'alone', 'together', 'personal'] as const
 
 export type Arm = (typeof ARMS)[number]
 
-export const ARM_LEGEND =
-  "Alone is trained on this site's data only. Together is the run's result, and personal is that, tuned briefly on this site's data."
+export function armLegend({ aloneStart }: Pick<ArmComparison, 'aloneStart'>): string {
+  const alone = aloneStart ? `began with ${aloneStart}, and went on with` : 'is trained on'
+  return `Alone ${alone} this site's data only. Together is the run's result, and personal is that, tuned briefly on this site's data.`
+}
 
 const PAIRS = [
   ['together', 'base'],
@@ -40,6 +42,8 @@ export interface ArmComparison extends Omit<Comparison, 'samples'> {
   documents?: boolean | undefined
   /** Whether the run gave each site an expert. */
   hasExpert?: boolean | undefined
+  /** What `alone` began with, such as "the model of round 1"; undefined for the base. */
+  aloneStart?: string | undefined
   /** The score of `arm` minus that of `model`. */
   differences: (Difference & { arm: Arm })[]
   /** The arm to use; null with too few examples. */
@@ -51,10 +55,15 @@ export interface ArmComparison extends Omit<Comparison, 'samples'> {
 /** Compares the arms' scores example by example, and recommends one. */
 export function compareArms(
   scores: Record<Arm, Scores>,
-  about: Pick<ArmComparison, 'site' | 'skipped' | 'notes' | 'documents' | 'hasExpert'>,
+  about: Pick<ArmComparison, 'site' | 'skipped' | 'notes' | 'documents' | 'hasExpert' | 'aloneStart'>,
 ): ArmComparison {
   const { examples, generated } = scores.together
-  const { recommended, advice } = advise(scores)
+  const { recommended, advice: verdict } = advise(scores)
+  const scope =
+    about.aloneStart &&
+    recommended &&
+    ` This judges only the training since ${about.aloneStart}, with which "alone" began.`
+  const advice = `${verdict}${scope || ''}`
   const needsExpert = !about.hasExpert && recommended !== null && lead(scores.alone, scores.together)
   return {
     ...about,

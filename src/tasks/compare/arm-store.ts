@@ -43,6 +43,7 @@ const recordSchema = z.object({
       notes: z.array(z.string()),
       documents: z.boolean().optional(),
       hasExpert: z.boolean().optional(),
+      aloneStart: z.string().optional(),
     })
     .optional(),
 })
@@ -119,6 +120,8 @@ const schema = z.object({
   scores: byArm,
   /** The half-width of the 95% interval of each arm's difference from `alone`. */
   margins: byArm,
+  /** The ends of those intervals, which for right and wrong answers are not symmetric. */
+  intervals: z.record(z.enum(ARMS), z.tuple([z.number(), z.number()])).optional(),
   advice: z.string(),
 })
 
@@ -133,11 +136,13 @@ export async function readLoopComparison(path: string, model: string): Promise<A
   // Most runs have no such file, and a report is complete without it.
   const found = await readOptional('comparison', path, schema)
   if (found?.model !== model) return undefined
-  const { examples, lowerIsBetter, scores, margins, advice } = found
+  const { examples, lowerIsBetter, scores, margins, intervals, advice } = found
   // The arms are the models compared: `base`, `alone`, `together` and `personal`.
   const rows = ARMS.map(arm => {
     const gain = rounded(scores[arm] - scores.alone)
-    const against = arm === 'alone' ? '-' : `${gain > 0 ? '+' : ''}${gain} ± ${rounded(margins[arm], 2)}`
+    const ends = intervals?.[arm].map(end => rounded(end, 2))
+    const interval = ends ? `(${ends.join(' to ')})` : `± ${rounded(margins[arm], 2)}`
+    const against = arm === 'alone' ? '-' : `${gain > 0 ? '+' : ''}${gain} ${interval}`
     return [arm, `${rounded(scores[arm])}`, against]
   })
   const heading = `Mean scores on ${examples} held-out examples; ${lowerIsBetter ? 'lower' : 'higher'} is better:`

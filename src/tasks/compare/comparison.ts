@@ -1,12 +1,13 @@
 import type { GeneratedAnswer } from '../../compute/generate/generated-answers.ts'
 import { isExactMatchTelling } from '../../core/events/run-report.ts'
-import { estimate } from '../../experiment/statistics/estimate.ts'
+import { type Estimate, estimate } from '../../experiment/statistics/estimate.ts'
+import { pairedShares } from '../../experiment/statistics/paired-shares.ts'
 import type { ReportTable } from '../../run/records/report-table.ts'
 import type { MeasuredExamples } from '../evaluate/evaluate-examples.ts'
 
 export type Metric = 'validationLoss' | 'exactMatch' | 'chrF' | 'ended'
 
-/** The first model's score minus another's, with the 95% interval of a paired t-test; null for one example. */
+/** The first model's score minus another's, with a paired 95% interval; null for one example. */
 export interface Difference {
   model: string
   metric: Metric
@@ -43,6 +44,15 @@ function valuesOf({ each, answers, generated = 0, tokens, examples }: Scores): R
   }
 }
 
+/** Student's interval knows nothing of the range of chrF, which is from 0 to 100. */
+function estimateChrF(differences: readonly number[]): Estimate | undefined {
+  const found = estimate(differences)
+  if (!found?.interval) return found
+  return { ...found, interval: { low: Math.max(-100, found.interval.low), high: Math.min(100, found.interval.high) } }
+}
+
+const ESTIMATES = { validationLoss: estimate, exactMatch: pairedShares, chrF: estimateChrF, ended: pairedShares }
+
 /**
  * Compares two models example by example, so that the examples' difficulty cancels out. The loss is left out if the
  * models count different numbers of tokens, because it cannot be compared then.
@@ -51,7 +61,7 @@ export function differencesOf(first: Scores, other: Scores, model: string): Diff
   const ours = valuesOf(first)
   const theirs = valuesOf(other)
   return (Object.keys(ours) as Metric[]).flatMap(metric => {
-    const found = estimate(ours[metric].map((value, i) => value - theirs[metric][i]!))
+    const found = ESTIMATES[metric](ours[metric].map((value, i) => value - theirs[metric][i]!))
     if (!found || (metric === 'validationLoss' && first.tokens !== other.tokens)) return []
     return { model, metric, mean: found.mean, low: null, high: null, ...found.interval }
   })
@@ -67,7 +77,7 @@ export const COLUMNS: Readonly<Record<Metric, { title: string; format(value: num
 }
 
 /**
- * The fewest examples for a verdict. With fewer pairs, a t-interval of right and wrong answers is too narrow to decide.
+ * The fewest examples for a verdict. With fewer pairs, the intervals are too rough to decide.
  */
 export const LEAST_PAIRS = 10
 

@@ -4,6 +4,7 @@ import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamBase } from '../../run/adapters/adapted-model.ts'
 import { localStateSources, readHistory } from '../../run/checkpoint/ancestors.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import type { StoredRound } from '../../run/checkpoint/stored-rounds.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import { openFirstWeights } from '../../run/opening/first-weights.ts'
 import { readBaseline } from '../../run/records/report-files.ts'
@@ -89,7 +90,9 @@ export async function runArms(context: TaskContext, path: string, options: ArmOp
       `To do: ${tasks.join(', ')}.\nThat takes about ${time} and ${formatBytes(bytes)} of disk. After Ctrl-C, the same command resumes.`,
     )
 
-  const start = record.start ?? (await previousRound(path, specification))
+  const previous = await previousRound(path, specification)
+  const start = record.start ?? previous?.directory
+  const aloneStart = record.start ? 'the adapter of --start' : previous && `the model of round ${previous.round}`
   for (const arm of untrained) {
     await writeArmRecord(path, record)
     const weights = arm === 'alone' ? start : delivered
@@ -102,11 +105,12 @@ export async function runArms(context: TaskContext, path: string, options: ArmOp
     })
     record.trained.push(arm)
   }
-  const notes = [...(await startNotes(path, specification, recipes.alone, start)), privacyNote(path)]
+  const notes = [...(start ? [] : await startNotes(path, specification, recipes.alone)), privacyNote(path)]
   record.about = {
     site: times?.site ?? 'this site',
     skipped: set.skipped,
     notes,
+    aloneStart,
     documents: set.isText,
     hasExpert: runFeatures(specification).siteExperts || undefined,
   }
@@ -122,19 +126,13 @@ export async function runArms(context: TaskContext, path: string, options: ArmOp
   return comparisonIn(record)!
 }
 
-/** Returns the folder of the nearest earlier round that the run's model descends from. */
-async function previousRound(path: string, specification: RunSpecification): Promise<string | undefined> {
+/** Returns the nearest earlier round that the run's model descends from. */
+async function previousRound(path: string, specification: RunSpecification): Promise<StoredRound | undefined> {
   const { round = 1 } = specification
-  return localStateSources(specification, await readHistory(path)).find(kept => kept.round < round)?.directory
+  return localStateSources(specification, await readHistory(path)).find(kept => kept.round < round)
 }
 
-async function startNotes(
-  path: string,
-  joint: RunSpecification,
-  alone: RunSpecification,
-  start: string | undefined,
-): Promise<string[]> {
-  if (start) return ['"alone" began with an earlier adapter, so the comparison covers only the training since.']
+async function startNotes(path: string, joint: RunSpecification, alone: RunSpecification): Promise<string[]> {
   const [ours, theirs] = await Promise.all([
     readBaseline(armPath(path, 'alone'), runId(alone)),
     readBaseline(path, runId(joint)),

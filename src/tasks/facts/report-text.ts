@@ -26,6 +26,7 @@ export function partnersText({ sites }: RunReport, site: SiteProtection | undefi
 /** A site's comparison of the run's model with training alone. */
 export interface AloneSection {
   site?: string
+  aloneStart?: string | undefined
   advice: string
   tables: { heading: string; titles: string[]; rows: string[][] }[]
   notes: string[]

@@ -5,7 +5,7 @@ import { reportOverview } from '../../run/records/report-overview.ts'
 import { overallText, type ReportTable, reportTable } from '../../run/records/report-table.ts'
 import { shardNotes } from '../../run/records/result-text.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { ARM_LEGEND } from '../compare/arm-comparison.ts'
+import { armLegend } from '../compare/arm-comparison.ts'
 import { pageTable, plainPage, prose, tag } from '../facts/plain-page.ts'
 import { type AloneSection, caveatsOf, notComparedText } from '../facts/report-text.ts'
 import { type RunTimes, runFacts } from '../facts/run-facts.ts'
@@ -122,7 +122,7 @@ const shardSection = (shards: NonNullable<RunReport['shards']>): string[] => [
 
 const armSection = (arms: AloneSection, site: string): string[] => [
   tag('h2', `Did joining pay for ${site}?`),
-  tag('p', ARM_LEGEND, { class: 'faint' }),
+  tag('p', armLegend(arms), { class: 'faint' }),
   ...arms.tables.flatMap(({ heading, titles, rows }) => [tag('p', heading), pageTable(titles, rows)]),
   ...arms.notes.map(note => prose('p', note)),
 ]

@@ -151,6 +151,16 @@ test('only arms that began from different weights get a warning', t => {
   t.regex(warnings('aab'), /did not all begin from the same weights/)
 })
 
+test('an unequal comparison names no winner', t => {
+  const answer = (more: (checksum: string) => object, sums: string) =>
+    renderSummary({ specification, records: cells.map((cell, i) => ({ ...cell, ...more(sums[i]!) })) }).answer
+  const begun = (checksum: string) => ({ start: { parameters: 8, checksum } })
+  const scored = (checksum: string) => ({ scored: { set: 'validation', examples: 8, data: checksum, checksum } })
+  for (const more of [begun, scored]) t.regex(answer(more, 'aaa'), /^Noloco has the lowest/)
+  t.regex(answer(begun, 'aab'), /^No arm can be ranked, because .* began from different weights/)
+  t.regex(answer(scored, 'aab'), /^No arm can be ranked, because .* were scored on different examples/)
+})
+
 test('the page holds no local path', t => {
   const records = cells.with(1, {
     ...cells[1]!,

@@ -33,7 +33,7 @@ test('an object is run with its overrides, and its records come back with all sa
     'hypercube failed in 1 of 1 runs. Seed 1: hypercube needs a number of peers that is a power of two, got 6'
   t.deepEqual(warnings, [failure])
   t.true((await readFile(report, 'utf8')).includes(`<li>${failure}</li>`))
-  t.regex(await readFile(join(directory, 'specification.yaml'), 'utf8'), /^# Run with set peers=6\nname: library\n/)
+  t.regex(await readFile(join(directory, 'specification.yaml'), 'utf8'), /^set:\n {2}- peers=6$/m)
 })
 
 test('a wrong key or option is named, without a line that its author never saw', async t => {

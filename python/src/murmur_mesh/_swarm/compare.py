@@ -13,6 +13,7 @@ from torch import Tensor, nn
 from .._base.errors import MurmurError
 from .._base.files import save_file
 from .._storage.checkpoint import load
+from .paired_interval import paired_interval
 
 Model = TypeVar("Model", bound=nn.Module)
 
@@ -73,12 +74,14 @@ def compare(
     if torch.equal(found["base"], found["alone"]) and torch.equal(found["together"], found["personal"]):
         raise MurmurError("Training changed no score: train and scores must use the model that they are given")
     means = {name: float(found[name].mean()) for name in ("base", "alone", "together", "personal")}
-    margins = {name: _margin(found[name] - found["alone"]) for name in means}
+    intervals = {name: paired_interval(found[name], found["alone"]) for name in means}
+    margins = {name: (high - low) / 2 for name, (low, high) in intervals.items()}
     result = Comparison(means, margins, *_advise(found, lower_is_better=lower_is_better))
     about = {"version": 1, "model": model_hash, "examples": len(found["base"]), "lowerIsBetter": lower_is_better}
-    save_file(json.dumps(about | vars(result)).encode(), folder / FILE, "The comparison")
+    save_file(json.dumps(about | vars(result) | {"intervals": intervals}).encode(), folder / FILE, "The comparison")
     for name, mean in means.items():
-        against = f"  against alone: {mean - means['alone']:+.4g} ± {margins[name]:.2g}"
+        low, high = intervals[name]
+        against = f"  against alone: {mean - means['alone']:+.4g} ({low:.2g} to {high:.2g})"
         print(f"{name:9}{mean:10.4g}{against * (name != 'alone')}")
     print(result.advice)
     return result
@@ -94,14 +97,10 @@ def _checked(scores: Tensor, name: str) -> Tensor:
     return values
 
 
-def _margin(differences: Tensor) -> float:
-    return float(1.96 * differences.std() / len(differences) ** 0.5)
-
-
 def _advise(found: dict[str, Tensor], *, lower_is_better: bool) -> tuple[str, str]:
     def beats(ours: str, theirs: str) -> bool:
-        gains = (found[ours] - found[theirs]) * (-1 if lower_is_better else 1)
-        return float(gains.mean()) > _margin(gains)
+        low, high = paired_interval(found[ours], found[theirs])
+        return high < 0 if lower_is_better else low > 0
 
     joint = "personal" if beats("personal", "together") else "together"
     if beats("base", "alone") and not beats(joint, "base"):

@@ -130,10 +130,10 @@ test('an accuracy that a script reports in per cent is not scaled again', t => {
   t.is(say({ own: { losses: [-692] } }, { measure: 'accuracy' }).split(' (')[0], 'Own finished with accuracy 87.5000')
 })
 
-test('an arm with failed runs is not called the best', t => {
+test('no arm is called the best beside a failed run', t => {
   t.is(
     say({ sync: slow, other: near, gossip: [{ losses: [1.1, 1.1] }, { losses: [0, 0, 1.1], failed: true }] }),
-    'No difference in loss at equal tokens could be shown between other and sync: −0.003 nats [−0.104, 0.097]; not compared, because not every run finished: gossip (3 seeds).',
+    'No arm can be ranked, because not every run of gossip finished (3 seeds).',
   )
   t.is(
     say({ sync: slow, gossip: clear }, { target: 1, measure: 'time to target' }),

@@ -8,6 +8,7 @@ import {
   parseExperiment,
   readExperiment,
 } from '../../../../src/experiment/specification/experiment.ts'
+import { savedText } from '../../../../src/experiment/specification/saved-experiment.ts'
 import { RecordedPeer } from '../../../support/event-log.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
 
@@ -211,17 +212,18 @@ test('replaces a model by a recorded run, whose path is relative to the experime
   })
 })
 
-test('settings given beside the file have priority in every arm, and the report names them', t => {
+test('settings given beside the file have priority in every arm, and the saved file repeats them', t => {
   const overrides = ['steps=20', 'averaging.every=3'].map(text => {
     const [key, value] = text.split('=') as [string, string]
     return { key, value, from: `--set ${text}` }
   })
-  const { treatments, text } = parseExperiment(SMALL, 'small.yaml', { overrides })
+  const experiment = parseExperiment(SMALL, 'small.yaml', { overrides })
+  const { treatments } = experiment
   for (const { arm, candidates } of treatments) {
     const algorithm = arm === 'a' ? 'pairwise' : 'diloco'
     t.like(candidates[0]!.run, { steps: 20, averaging: { algorithm, every: 3 } })
   }
-  t.is(text, `# Run with --set steps=20\n# Run with --set averaging.every=3\n${SMALL}`)
+  t.deepEqual(parseExperiment(savedText(experiment, new Map(), []), 'saved.yaml').treatments, treatments)
 })
 
 test('a setting that an arm cannot have is refused in one line that names both', t => {

@@ -1,13 +1,19 @@
 import test from 'ava'
-import { ARMS, armTables, compareArms } from '../../../../src/tasks/compare/arm-comparison.ts'
+import { ARMS, armLegend, armTables, compareArms } from '../../../../src/tasks/compare/arm-comparison.ts'
 
 /** Right answers of base, alone, together and personal. */
-function verdict(right: number[], losses = [1, 1, 1, 1], examples = 40, hasExpert = false): string {
+function verdict(
+  right: number[],
+  losses = [1, 1, 1, 1],
+  examples = 40,
+  hasExpert = false,
+  aloneStart?: string,
+): string {
   const scores = ARMS.map((arm, i) => {
     const each = Array.from({ length: examples }, (_, n) => ({ loss: losses[i], isExact: n < right[i]! }))
     return [arm, { each, examples, tokens: examples, answers: [] }]
   })
-  const about = { site: 'a', skipped: 0, notes: [], hasExpert }
+  const about = { site: 'a', skipped: 0, notes: [], hasExpert, aloneStart }
   const { recommended, advice } = compareArms(Object.fromEntries(scores), about)
   return `${recommended}: ${advice}`
 }
@@ -29,6 +35,13 @@ test('the advice names `adapter.expert` where the joint model is clearly worse t
   t.notRegex(verdict([0, 36, 2, 20], undefined, 40, true), /adapter\.expert/)
   t.notRegex(verdict([0, 31, 30, 30]), /adapter\.expert/)
   t.notRegex(verdict([0, 9, 0, 0], undefined, 9), /adapter\.expert/)
+})
+
+test('in a later round, the legend and the advice say what "alone" began with', t => {
+  const aloneStart = 'the model of round 1'
+  t.regex(armLegend({ aloneStart }), /^Alone began with the model of round 1, /)
+  t.regex(verdict([0, 30, 30, 30], undefined, 40, false, aloneStart), /no clear gain.*since the model of round 1/)
+  t.notRegex(armLegend({}) + verdict([0, 30, 30, 30]), /began/)
 })
 
 test('documents have no exact match', t => {

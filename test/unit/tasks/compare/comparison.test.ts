@@ -11,7 +11,7 @@ const measured = (losses: number[], tokens = losses.length): MeasuredExamples =>
 const first = measured([0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0, 2])
 const second = [1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4]
 
-test('differences have the interval of a paired t-test', t => {
+test('losses have the interval of a paired t-test, and shares a score interval', t => {
   const models = [{ ...first, model: 'a', validationLoss: 0 }]
   const comparison = {
     examples: 10,
@@ -22,7 +22,7 @@ test('differences have the interval of a paired t-test', t => {
   }
   t.deepEqual(comparisonTables(comparison)[1]!.rows, [
     ['b', 'loss', '-1.580', '-2.460 to -0.700', 'better'],
-    ['b', 'exact match', '0.0%', '0.0% to 0.0%', 'no clear difference'],
+    ['b', 'exact match', '0.0%', '-27.8% to +27.8%', 'no clear difference'],
   ])
   t.is(comparisonTables({ ...comparison, examples: 3 })[1]!.rows[0]!.at(-1), 'too few examples')
 })
