@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { appendFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { currentRound, readRound } from '../../src/run/checkpoint/stored-rounds.ts'
@@ -65,4 +65,26 @@ test('an enrolled site follows rounds, asks before other settings, and serves th
   await plants.expect(0, plants.murmur('start', '--round', 'next', ...place, '--wait-for', '1', '--linger', '0'))
   t.is((await currentRound(plants.path('a')))?.round, 3)
   t.like(plants.read('a', 'report.json').sites, [{ name: 'a' }])
+})
+
+test("an enrolled site's --no-redact covers no later secret, until its operator accepts that", async t => {
+  const plants = new Plants(t)
+  const add = (completion: string) =>
+    appendFileSync(join(plants.folder, 'b/inbox/week-1.jsonl'), `\n${JSON.stringify({ prompt: 'Who?', completion })}\n`)
+  plants.deliver('ab', 1)
+  add('help@example.org')
+  const first = plants.announce('a', '--base', 'base', '--steps', '2', '--min-sites', '2')
+  const site = plants.stay('b', await standingOf(first), '--no-redact')
+  await plants.expect(0, first)
+  await until(async () => (await readRound(plants.path('b')))?.model !== undefined)
+
+  add('Your PIN is 4711')
+  const second = plants.announce('a', '--min-sites', '2')
+  await second.event('warning', ({ message }) => /^b stays out until its operator answers/.test(message))
+  t.is((await readRound(plants.path('b')))?.round, 1)
+  const { last } = await plants.expect(0, plants.murmur('accept', 'b/run'))
+  t.regex(String(last.details), /new personal details: 1 password or PIN \(/)
+  await plants.expect(0, second)
+  site.kill('SIGTERM')
+  t.regex((await site.ended).err, /1 password or PIN.*murmur accept/)
 })
