@@ -12,6 +12,8 @@ import { type SiteData, withReading } from './site-data.ts'
 
 /** The settings that murmur fills in itself, with hashes and ids. */
 const GENERATED = /^(origin|parent|ancestors|choices|sha256|router)$/
+/** A choice among murmur's own words, such as an algorithm, which may be named after a person. */
+const CHOICE = /^[a-z-]+$/
 
 /**
  * Returns the personal details that a site would train on as they are. Its own rules say which it lets pass for good.
@@ -39,7 +41,7 @@ export async function detailsInSettings(run: RunSpecification, { reading }: Site
   const { detector } = (await openRedactor(reading?.redaction ?? { replace: false }))!
   const details = new DistinctDetails()
   const search = (value: unknown, keys: readonly string[]): void => {
-    if (typeof value === 'string')
+    if (typeof value === 'string' && !CHOICE.test(value))
       for (const finding of detector.in(value)) details.add({ ...finding, text: value }, { path: keys.join('.') })
     else if (typeof value === 'object' && value !== null)
       for (const [key, item] of Object.entries(value)) if (!GENERATED.test(key)) search(item, [...keys, key])
