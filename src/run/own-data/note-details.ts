@@ -13,7 +13,7 @@ interface ScannedSite {
   hasTrained: boolean
 }
 
-export const listOfDetails = (details: readonly DetailCount[]): string =>
+const listOfDetails = (details: readonly DetailCount[]): string =>
   details.map(({ kind, count, places }) => `${detailCountText(kind, count)} (first: ${places[0]})`).join(', ')
 
 export const REDACT_ADVICE =
