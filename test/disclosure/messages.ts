@@ -139,7 +139,7 @@ export const FIELDS: Record<string, Classified> = {
       'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features tokens chatTemplate unsaved.shape baseSettings',
     buffers: 'constants fixed.sample fixed.data settings unsaved unsaved.sample',
   },
-  'run/checkpoint/shard-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
+  'run/checkpoint/shard-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash start' },
   'peer/shards/hosting/shard-collection': { protocol: 'wanted part' },
   'peer/shards/placement/assign-experts': { protocol: 'experts expert among' },
   'peer/transfer/file-protocol': { protocol: 'bytes' },

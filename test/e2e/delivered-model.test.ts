@@ -44,6 +44,9 @@ test.serial('a run that overfitted delivers best/, says so, and keeps its final 
   const notices: string[] = []
   await (await openModel(run, { onWarning: message => notices.push(message) })).close()
   t.regex(notices.join(), USING)
+  t.regex((await murmur('snapshot', run, '-d', join(folder, 'copy'))).stderr, USING)
+  for (const path of [run, join(folder, 'copy')])
+    t.is(JSON.parse((await murmur('inspect', path, '--json')).stdout).checkpoint.step, best.step)
 
   const exported = await murmur('export', run, '--huggingface', join(folder, 'model'), '--json')
   t.is(JSON.parse(exported.stdout).step, best.step)

@@ -9,7 +9,7 @@ import { hashFile } from '../../src/core/files/hash-file.ts'
 import { random } from '../../src/core/math/random.ts'
 import { systemClock } from '../../src/core/time/clock.ts'
 import { VirtualTime } from '../../src/core/time/virtual-time.ts'
-import { VirtualPeer } from '../../src/experiment/simulation/virtual-peer.ts'
+import { VirtualPeer, type VirtualPeerInit } from '../../src/experiment/simulation/virtual-peer.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
 import { folderToGguf } from '../../src/pretrained/gguf/folder-to-gguf.ts'
@@ -45,13 +45,15 @@ interface FineTuning {
   settings: { stages?: number; steps: number; averaging?: object }
   /** The peer that is killed at two fifths of the run, and starts again five seconds later. */
   kills?: string
+  /** Returns further options of a peer. */
+  peer?(id: string): Partial<VirtualPeerInit>
 }
 
 /**
  * Fine-tunes a random base with LoRA and a GPU's defaults, with whole peers in virtual time. The peers are named after
  * their site and stage: `a0`, `a1`, `b0` and so on.
  */
-export async function fineTune(t: ExecutionContext, { sites = 3, R, settings, kills }: FineTuning) {
+export async function fineTune(t: ExecutionContext, { sites = 3, R, settings, kills, peer: more }: FineTuning) {
   const folder = await tinyModelFolder(t, { headScale: 4 })
   const written = async (name: string, content: string | Uint8Array): Promise<string> => {
     await writeFile(join(folder, name), content)
@@ -99,6 +101,7 @@ export async function fineTune(t: ExecutionContext, { sites = 3, R, settings, ki
         { time, network, pool, parts, random: stream },
         {
           ...{ id, specification, expert: 0, region: 'here', quorum: ids.length, keepsCheckpoints: true },
+          ...more?.(id),
           partition: 'abc'.indexOf(id[0]!),
           part: Number(id[1]),
           steps: life => {

@@ -37,7 +37,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     description:
       "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are evaluated in full, but for a few that the run trained on, with exact match or, for long answers, chrF. Several models are compared on the same examples. A pretrained model is evaluated on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
     examples: [
-      ['murmur evaluate runs/murmuration', 'Evaluate the newest checkpoint of a run'],
+      ['murmur evaluate runs/murmuration', 'Evaluate the model that a run delivers'],
       ['murmur evaluate runs/murmuration --show', "Read its answers beside the base's"],
       ['murmur evaluate runs/murmuration runs/other', 'Compare two runs on examples with answers'],
       ['murmur evaluate runs/murmuration --data test.csv --json', 'Measure exact match on a test set'],

@@ -17,7 +17,7 @@ export function addInspect(program: Command, run: Runner): void {
     description:
       'Reads the whole checkpoint or model, and fails if it is truncated or altered. Given an invitation, it shows the settings of the run and what this site would send, without joining.',
     examples: [
-      ['murmur inspect runs/murmuration', "Show a run's specification, progress, exchanges and newest checkpoint"],
+      ['murmur inspect runs/murmuration', "Show a run's specification, progress, exchanges and model"],
       ['murmur inspect runs/murmuration/checkpoints/checkpoint-0000000200.safetensors', 'Show one checkpoint'],
       ['murmur inspect runs/murmuration --tensors', 'List all tensors'],
       ["murmur inspect '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'See what joining would mean'],

@@ -18,7 +18,7 @@ export function addSnapshot(program: Command, run: Runner): void {
     name: 'snapshot',
     summary: "Save a swarm's averaged model as a new run directory",
     description:
-      "Writes the mean of the peers' parameters as a run directory, from which another swarm can start. Given an invitation, it fetches them from a running swarm without stopping it. Given run directories, it reads their newest checkpoints and also averages the optimizer state. For a split model, pass run directories that together hold every stage, slice or expert.",
+      "Writes the mean of the peers' parameters as a run directory, from which another swarm can start. Given an invitation, it fetches them from a running swarm without stopping it. Given run directories, it reads their newest checkpoints and also averages the optimizer state; of a finished run it takes the model that the run delivers. For a split model, pass run directories that together hold every stage, slice or expert.",
     examples: [
       ["murmur snapshot '/ip4/192.0.2.1/tcp/4001/p2p/12D3Koo...#5f0c...'", 'Save a running swarm'],
       ['murmur snapshot runs/demo-2026-12-19T12-00-00 -d saved', 'Save the peers of a demo'],

@@ -30,7 +30,7 @@ export async function checkAfterTraining(
   const { checkDetails, completedText } = await import('../../tasks/evaluate/check-details.ts')
   try {
     const options = { threads, backend: ACCELERATED.find(name => backend?.startsWith(name)) }
-    output.line(completedText(await checkDetails(context, directory, options)))
+    output.line(completedText(await checkDetails(context, directory, { ...options, isFinal: true })))
   } catch (error) {
     if (!signal.aborted && !(error instanceof MurmurError)) throw error
     if (!signal.aborted) output.warn(`the model was not checked for personal details: ${(error as Error).message}`)

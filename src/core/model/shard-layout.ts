@@ -139,6 +139,18 @@ export interface Division {
 /** The name of a stage or slice, which is also that of its first shard. */
 export const splitShardName = (kind: Division['kind'], index: number): string => `${kind}-${index}`
 
+/** The name under which peers ask for the values that a shard began the run with. */
+export const atStart = (shard: string): string => `starting ${shard}`
+
+/** Renames a layout's shards, so that fetching them gives the values that they began the run with. */
+export function layoutAtStart({ tensors, shards, length }: ParameterLayout): ParameterLayout {
+  return {
+    tensors: tensors.map(slot => ({ ...slot, shard: atStart(slot.shard) })),
+    shards: shards.map(shard => ({ ...shard, name: atStart(shard.name) })),
+    length,
+  }
+}
+
 /** Whether this names a whole stage, slice or expert. */
 export const isSplitShard = (name: string): boolean => /^(stage|slice|expert)-\d+$/.test(name)
 

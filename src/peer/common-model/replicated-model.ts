@@ -93,8 +93,10 @@ export class ReplicatedModel extends AveragedModel {
 
   override candidateSource(otherSites: number): CandidateSource {
     const { isBehindTrainer, isInexact } = this.#replica
+    // The replica of a trunk lacks the experts.
+    if (isBehindTrainer || this.#isTrunk) return super.candidateSource(otherSites)
     // No other site holds an inexact replica's values, so each would need a copy.
-    return isBehindTrainer ? super.candidateSource(otherSites) : { isOwn: false, copies: isInexact ? otherSites : 0 }
+    return { isOwn: false, copies: isInexact ? otherSites : 0 }
   }
 
   override async copyCandidate(into: LongVector, { logs }: Origin, signal: AbortSignal): Promise<Origin> {

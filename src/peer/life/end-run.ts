@@ -23,11 +23,13 @@ export async function endRun(site: LocalSite, signal: AbortSignal): Promise<void
   recovery.close()
   const kept = ending.isMean || ending.refusedMean ? undefined : await keepers.adoptFinal(recovery, signal)
   const waitMs = resultsMs(site)
+  // The hosts tell each other which starting shards they hold, so those must have reached the disk.
+  if (hosting.start) await site.restorePoints.stop()
   const shards = await hosting.assemble(waitMs, signal)
   const { scores, version } = await scoreFinalModel(site, ending, kept, signal)
   const ended = { ...init, ...progress, ending, scores, kept, shards, waitMs }
   const result = await conclude(components, member, ended, signal)
-  const report = await writeReport(site, result, kept, version)
+  const report = await writeReport(site, result, kept, version, signal)
   if (!member.isLeftOut) warnIfWorse({ ...components, ...progress }, scores, report)
   if (!member.isLeftOut) await keepers.handOver(report, { waitMs, save: checkpointing.save }, signal)
 }
@@ -77,6 +79,7 @@ async function writeReport(
   result: RunResult,
   kept: RunReport | undefined,
   version: ModelVersion | undefined,
+  signal: AbortSignal,
 ): Promise<RunReport> {
   const { telemetry, transport, reportStore } = components
   const author = { self: transport.id, own: member.hasText ? scorecard.scores : undefined }
@@ -89,7 +92,7 @@ async function writeReport(
       : site,
   )
   scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
-  await restorePoints.onFinal({ ...report, sites })
+  await restorePoints.onFinal({ ...report, sites }, signal)
   telemetry.record(reportEvent(scorecard.report))
   return scorecard.report
 }

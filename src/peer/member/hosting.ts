@@ -1,9 +1,27 @@
 import type { ShardResult } from '../../core/events/run-report.ts'
+import type { LongVector } from '../../core/vectors/long-vector.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { ShardCopy } from '../../run/checkpoint/copy-store.ts'
 import type { SavedShards, ShardClaims } from '../../run/checkpoint/shard-claims.ts'
 import type { KeptCopies } from '../transfer/serve-state.ts'
+
+/** The model that a run with stages, slices or pinned experts began with. */
+export interface SplitStart {
+  /** Its shards, once `assemble` has found a holder for each. `model` is the hash that follows from them. */
+  readonly shards: readonly ShardResult[] | undefined
+  readonly model: string | undefined
+  /** Returns this peer's share of it, from best/ or else from another host. Never rejects. */
+  ownValues(signal: AbortSignal): Promise<Float32Array | undefined>
+}
+
+/** Whether a stored model has the shards that a peer holds now. The peer may have moved, or host other experts. */
+export function isOfHosts(
+  stored: { hosts?: readonly string[] | undefined },
+  { hosting, hosts }: { hosting: Pick<Hosting, 'form'>; hosts: readonly string[] },
+): boolean {
+  return hosting.form === 'whole' || hosting.form === 'mixture' || stored.hosts?.join() === hosts.join()
+}
 
 /**
  * What a peer does because its model is split among peers, into pipeline stages, tensor slices or experts. A site calls
@@ -16,6 +34,8 @@ export interface Hosting {
   readonly versions?: { claims(): ShardClaims; onClaims(peer: PeerId, claims?: ShardClaims): void; save(): SavedShards }
   /** The copies of other hosts' shards that this peer keeps, and that joiners may fetch. */
   readonly kept?: KeptCopies & { read(name: string): Promise<ShardCopy | undefined> }
+  /** Present with `versions`. No peer can score a candidate of such a model alone, so only its start competes with its end. */
+  readonly start?: SplitStart
   /** Tells a download which experts no other peer can send. */
   readonly experts?: {
     unshared(): string[]
@@ -38,6 +58,8 @@ export interface Hosting {
   catchUp(follow: () => Promise<readonly string[] | undefined>, signal: AbortSignal): Promise<boolean>
   /** Called after joining and after each pause, before averaging starts. */
   onJoined(wasBehind: boolean, signal: AbortSignal): Promise<void>
+  /** Puts the hosts' exact values in place of this peer's rounded copies, in a copy of the starting model. Never rejects. */
+  completeStart?(parameters: LongVector, signal: AbortSignal): Promise<void>
   /** Starts the tasks that run until training is over. */
   watch(signal: AbortSignal): Promise<void>[]
   /** Holds back a new run until each expert has a host. */

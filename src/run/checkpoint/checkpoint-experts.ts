@@ -6,10 +6,9 @@ import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters, type ParameterLayout, type Shard } from '../../core/model/layout.ts'
 import { expertName, expertsIn, isExpert, layoutHosted, layoutPath } from '../../core/model/shard-layout.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
-import { isInvitation, parseInvitation } from '../access/invitation.ts'
 import { ALL_EXPERTS, namedExperts } from '../specification/named-experts.ts'
 import { collectedShards } from './collected-shards.ts'
-import { type FetchShards, openFromRun, wholeModel } from './complete-model.ts'
+import { type FetchShards, openShardsFor, swarmAt, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
 
 /** Which expert of a checkpoint to use, and where the experts are that it lacks. */
@@ -78,7 +77,7 @@ export async function withExperts(
 ): Promise<OpenedCheckpoint & { hosted: readonly number[]; absent: string[] }> {
   const { state, specification } = opened
   const held = heldExperts(opened)
-  const collected = await collectedShards(opened.path)
+  const collected = await collectedShards(opened)
   const available = from.length === 0 ? [...held, ...collected.keys()] : [ALL_EXPERTS]
   const hosted = namedExperts(names ?? available, expertsOf(specification.model))
   const layout = layoutHosted(layoutPath((await wholeModel(opened)).parameters, specification.shards), hosted)
@@ -87,7 +86,7 @@ export async function withExperts(
   let missing: readonly Shard[] = layout.shards.filter(({ name }) => isExpert(name) && !held.includes(name))
   for (const place of [...from, ...missing.flatMap(({ name }) => collected.get(name) ?? [])]) {
     if (missing.length === 0) break
-    missing = await complete({ fetchShards, run: state.runId, layout, missing, into: whole.values }, place, signal)
+    missing = await complete({ fetchShards, opened, layout, missing, into: whole.values }, place, signal)
   }
   if (missing.length > 0) throw lacking(opened, missing, held)
   const absent = namedExperts([ALL_EXPERTS], expertsOf(specification.model))
@@ -97,7 +96,7 @@ export async function withExperts(
 }
 
 interface Incomplete extends Components {
-  run: string
+  opened: OpenedCheckpoint
   layout: ParameterLayout
   missing: readonly Shard[]
   into: Float32Array
@@ -105,15 +104,17 @@ interface Incomplete extends Components {
 
 /** Takes missing experts from a checkpoint on this machine or from a swarm. @returns those that are still missing */
 async function complete(
-  { fetchShards, run, layout, missing, into }: Incomplete,
+  { fetchShards, opened, layout, missing, into }: Incomplete,
   place: string,
   signal: AbortSignal,
 ): Promise<readonly Shard[]> {
-  if (isInvitation(place)) {
-    await fetchShards(parseInvitation(place), { run, layout: { ...layout, shards: missing }, into }, signal)
+  const swarm = swarmAt(place, opened)
+  if (swarm) {
+    await fetchShards(swarm, { run: opened.state.runId, layout: { ...layout, shards: missing }, into }, signal)
     return []
   }
-  const other = await openFromRun(place, run)
+  const other = await openShardsFor(opened, place)
+  if (!other) return missing
   const found = missing.filter(({ name }) => heldExperts(other).includes(name))
   const wanted = layout.tensors.filter(({ shard }) => found.some(({ name }) => name === shard))
   const source = tensorValues({ tensors: other.state.tensors, values: other.state.parameters })

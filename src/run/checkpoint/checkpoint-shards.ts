@@ -6,10 +6,9 @@ import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/model/layout.ts'
 import { layoutSplitShard, splitIndexOf, splitShardNames } from '../../core/model/shard-layout.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
-import { isInvitation, parseInvitation } from '../access/invitation.ts'
 import { divisionOf } from '../specification/division.ts'
 import { collectedShards } from './collected-shards.ts'
-import { type FetchShards, openFromRun, wholeModel } from './complete-model.ts'
+import { type FetchShards, openShardsFor, swarmAt, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
 
 type Tensors = ReadonlyMap<string, Float32Array>
@@ -29,21 +28,23 @@ export async function withAllShards(
 ): Promise<OpenedCheckpoint> {
   const division = divisionOf(opened.specification)
   if (!division) return opened
-  const { stages, stageBlocks, slices, ...specification } = opened.specification
+  const { stages, stageBlocks, slices, activations: _, staleness: __, ...specification } = opened.specification
   const model = await wholeModel(opened)
   const parts = stages === undefined ? cutSlices(model, division.count) : cutStages(model, stages, stageBlocks)
   const names = splitShardNames(division)
   const found = new Map([heldShard(opened)])
   const missing = () => [...parts.keys()].filter(index => !found.has(index))
-  const sources = [...from, ...(await collectedShards(opened.path)).values()]
+  const sources = [...from, ...(await collectedShards(opened)).values()]
   let { progress } = opened.state
   for (const place of sources) {
     if (missing().length === 0) break
-    if (!isInvitation(place)) {
-      const other = await openFromRun(place, opened.state.runId)
+    const swarm = swarmAt(place, opened)
+    if (!swarm) {
+      const other = await openShardsFor(opened, place)
+      if (!other) continue
       const [index, tensors] = heldShard(other)
       // What that peer has collected comes last, after the stages' own hosts.
-      if (from.includes(place)) sources.push(...(await collectedShards(other.path)).values())
+      if (from.includes(place)) sources.push(...(await collectedShards(other)).values())
       if (found.has(index)) continue
       found.set(index, tensors)
       // With a shard of a host that did not end with the same model, the whole is not the run's result.
@@ -53,7 +54,7 @@ export async function withAllShards(
     const fetched = missing().map(async index => {
       const layout = layoutSplitShard(parts[index]!.parameters, names[index]!, specification.shards)
       const into = sharedFloats(layout.length)
-      await fetchShards(parseInvitation(place), { run: opened.state.runId, layout, into }, signal)
+      await fetchShards(swarm, { run: opened.state.runId, layout, into }, signal)
       found.set(index, tensorValues({ tensors: layout.tensors, values: into }))
     })
     await Promise.all(fetched)

@@ -18,6 +18,8 @@ interface PeerProgress {
   replacesNewer?: boolean
 }
 
+type StoredWith = Pick<PeerProgress, 'progress'> & { hosts?: readonly string[] | undefined }
+
 /**
  * Stores what never leaves a site beside each of its saved models: the state of a user's own training loop, or the
  * site's pinned expert.
@@ -55,7 +57,7 @@ export interface StoreOf<State> {
   readonly kept?: {
     /** @param isFinal whether this is the trainer's present model, and not the candidate that it scored last */
     writeBest(state: ModelState & PeerProgress, isFinal?: boolean): Promise<unknown>
-    read(which: 'best' | 'rollback'): Promise<(ModelState & Pick<PeerProgress, 'progress'>) | undefined>
+    read(which: 'best' | 'rollback'): Promise<(ModelState & StoredWith) | undefined>
     readonly siteState?: KeptSiteState | undefined
   }
   /** Stores the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not stored */

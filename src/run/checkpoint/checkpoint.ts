@@ -44,6 +44,9 @@ export interface FoundCheckpoint<State = CheckpointState> {
   problems: readonly MurmurError[]
 }
 
+/** Whether a checkpoint is a best model that is the one which its run began with. */
+export const isStartingModel = ({ state }: FoundCheckpoint): boolean => state.progress?.scored?.isStart === true
+
 /**
  * Writes a checkpoint into a folder, which is made if need be, so that a crash at any instant leaves either all of it
  * or nothing: into another file first, synced, then renamed. Older ones are removed only after that; newer ones, which a

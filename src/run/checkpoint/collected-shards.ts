@@ -7,7 +7,13 @@ import type { ParameterLayout } from '../../core/model/layout.ts'
 import { isSplitShard } from '../../core/model/shard-layout.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
+import {
+  type FoundCheckpoint,
+  isStartingModel,
+  latestCheckpoint,
+  listCheckpoints,
+  writeCheckpoint,
+} from './checkpoint.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 import type { CopyStore } from './copy-store.ts'
 import type { RunPaths } from './run-directory.ts'
@@ -18,6 +24,9 @@ import { shardLayouts } from './shard-layouts.ts'
  * folder in it, with one checkpoint.
  */
 const FOLDER = 'parts'
+
+/** The like folder for the values that they began the run with, which complete a starting model in best/. */
+const STARTS = join('best', FOLDER)
 
 /**
  * The like folder for the copies that it keeps during the run. No command takes these for shards of the final model.
@@ -30,12 +39,15 @@ export type PartStore = (part: {
   layout: ParameterLayout
   parameters: Float32Array
   step: number
+  /** Whether these are the values that the run began with. @default false */
+  isStart?: boolean
 }) => Promise<void>
 
 /** Returns a function that stores other peers' final stages, slices or experts in a run directory. */
 export function partStore(directory: string, specification: RunSpecification): PartStore {
   return async part => {
-    await writeCheckpoint(join(directory, FOLDER, part.name), stateOf(part, specification), ONLY_ONE)
+    const folder = join(directory, part.isStart ? STARTS : FOLDER, part.name)
+    await writeCheckpoint(folder, stateOf(part, specification), ONLY_ONE)
   }
 }
 
@@ -93,9 +105,9 @@ function stateOf(
   return { ...run, ...untrained, tensors, hosts: shards.map(shard => shard.name), parameters, step }
 }
 
-/** Returns the folders of the shards that were collected in a checkpoint file's run directory, by name. */
-export async function collectedShards(checkpoint: string): Promise<Map<string, string>> {
-  const folder = join(dirname(dirname(resolve(checkpoint))), FOLDER)
+/** Returns the folders of the collected shards that belong with a checkpoint of a run directory, by name. */
+export async function collectedShards(found: FoundCheckpoint): Promise<Map<string, string>> {
+  const folder = join(dirname(dirname(resolve(found.path))), isStartingModel(found) ? STARTS : FOLDER)
   const parts = new Map<string, string>()
   // Most run directories have no such folder. Callers report the shards that they then lack.
   for (const name of await readdir(folder).catch(() => [])) {

@@ -1,15 +1,16 @@
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { openTokenizer } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import type { Model } from '../../compute/models/model.ts'
 import { createModel } from '../../compute/models/registry.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { layoutParameters, type ParameterLayout } from '../../core/model/layout.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
-import type { Invitation } from '../access/invitation.ts'
+import { type Invitation, isInvitation, parseInvitation } from '../access/invitation.ts'
 import { describeBase } from '../model-files/cached-model-path.ts'
+import { isStartingModel, listCheckpoints } from './checkpoint.ts'
 import { isDirectory, type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
-import { storedRounds } from './stored-rounds.ts'
+import { type StoredRound, storedRounds } from './stored-rounds.ts'
 
 export interface WantedShards {
   run: string
@@ -35,9 +36,37 @@ export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint)
   return await createModel(model)({ data: { kind: 'text', vocabulary }, seed, file: '', base })
 }
 
-/** Opens the checkpoint of another peer of the run. @throws MurmurError `RUN_MISMATCH`; see `openCheckpoint` */
+/**
+ * Returns the swarm that is to complete a checkpoint, if the place is an invitation.
+ * @throws MurmurError `USAGE` for a starting model, which trained shards would not fit
+ */
+export function swarmAt(place: string, opened: OpenedCheckpoint): Invitation | undefined {
+  if (!isInvitation(place)) return undefined
+  if (!isStartingModel(opened)) return parseInvitation(place)
+  throw usage(`${opened.path} is the run's starting model: pass --from with run directories instead of an invitation`)
+}
+
+/**
+ * Opens the shards of another peer that belong with a checkpoint: its starting ones for a starting model, and otherwise
+ * its newest. Returns undefined for a run directory without the former.
+ * @throws MurmurError see `openFromRun`
+ */
+export async function openShardsFor(opened: OpenedCheckpoint, place: string): Promise<OpenedCheckpoint | undefined> {
+  const { runId } = opened.state
+  const kept = isStartingModel(opened) ? await roundOf(place, runId) : undefined
+  if (!kept) return await openFromRun(place, runId)
+  const folder = join(kept.directory, 'best')
+  const other = (await listCheckpoints(folder)).length > 0 ? await openFromRun(folder, runId) : undefined
+  return other && isStartingModel(other) ? other : undefined
+}
+
+async function roundOf(place: string, run: string): Promise<StoredRound | undefined> {
+  return (await isDirectory(place)) ? (await storedRounds(place)).findLast(each => each.run === run) : undefined
+}
+
+/** Opens the newest checkpoint of another peer of the run. @throws MurmurError `RUN_MISMATCH`; see `openCheckpoint` */
 export async function openFromRun(place: string, run: string): Promise<OpenedCheckpoint> {
-  const kept = (await isDirectory(place)) ? (await storedRounds(place)).findLast(each => each.run === run) : undefined
+  const kept = await roundOf(place, run)
   // Notices about the other peer's directory are dropped: only its shards are wanted, and its run is checked below.
   const opened = await openCheckpoint(kept?.checkpoint ? dirname(kept.checkpoint) : place, () => {})
   const { runId } = opened.state

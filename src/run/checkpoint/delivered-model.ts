@@ -2,14 +2,17 @@ import { join } from 'node:path'
 import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { sha256Of } from '../../core/bytes/sha256.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import { clearlyLowerLoss } from '../records/best-scores.ts'
 import { readReport } from '../records/report-files.ts'
 import { decimal } from '../records/report-table.ts'
-import { type FoundCheckpoint, latestCheckpoint, latestPaged, listCheckpoints } from './checkpoint.ts'
+import { type FoundCheckpoint, isStartingModel, latestCheckpoint, latestPaged, listCheckpoints } from './checkpoint.ts'
 import { type PagedCheckpoint, readPagedCheckpoint, readProgress } from './checkpoint-file.ts'
 import { runPaths } from './run-directory.ts'
 
-const hashOf = ({ state }: FoundCheckpoint): string => sha256Of(rawBytes(state.parameters))
+/** A checkpoint may hold only some shards of a split model, so there the result that it has stored names the model. */
+const hashOf = ({ state: { progress, parameters } }: FoundCheckpoint): string =>
+  progress?.result?.shards ? progress.result.model : sha256Of(rawBytes(parameters))
 
 /**
  * Returns the model that a run directory delivers: the one in best/ (of the lowest validation loss) if the run's report
@@ -39,7 +42,7 @@ export async function deliveredModel(
   const reason = losses
     ? `, whose validation loss is ${decimal(losses.loss)} against the final model's ${decimal(losses.finalLoss)}`
     : ''
-  const which = best.state.progress?.scored?.isStart ? 'starting model' : `model of step ${best.state.step}`
+  const which = isStartingModel(best) ? 'starting model' : `model of step ${best.state.step}`
   onNotice(`Using the ${which} in ${folder}${reason}; for the final model, pass ${join(directory, 'checkpoints')}`)
   return best
 }
@@ -50,13 +53,19 @@ export async function deliveredModel(
  * @param final the hash of the model that the directory's newest checkpoint has ended the run with
  */
 export async function deliveredBest(directory: string, final: string | undefined): Promise<string | undefined> {
-  const report = final === undefined ? undefined : await readReport(directory).catch(() => undefined)
-  if (!report?.bestModel || report.model !== final) return undefined
+  const model = await bestInstead(directory, final)
+  if (!model) return undefined
   const folder = join(directory, 'best')
   const [best] = await listCheckpoints(folder)
   const path = best && join(folder, best.name)
   const found = path === undefined ? undefined : await readProgress(path).catch(() => undefined)
-  return found?.progress?.scored?.model === report.bestModel ? path : undefined
+  return found?.progress?.scored?.model === model ? path : undefined
+}
+
+/** Returns the hash of the model that a run's report names in place of this final one, if any. */
+async function bestInstead(directory: string, final: string | undefined): Promise<string | undefined> {
+  const report = final === undefined ? undefined : await readReport(directory).catch(() => undefined)
+  return report?.model === final ? report?.bestModel : undefined
 }
 
 /**
@@ -69,8 +78,14 @@ export async function deliveredState(
   run: string,
 ): Promise<FoundCheckpoint<PagedCheckpoint> | undefined> {
   const newest = await latestPaged(runPaths(directory).checkpoints, { runId: run })
-  const path = await deliveredBest(directory, newest?.state.progress?.result?.model)
-  if (!newest || !path) return newest
+  if (!newest) return undefined
+  const { model, shards } = newest.state.progress?.result ?? {}
+  const path = await deliveredBest(directory, model)
+  if (!path) {
+    // A later host's final shard does not fit the others' starting ones. Without `hosts` it fetches the right one.
+    const isRejected = shards && splitIndexOf(newest.state.hosts?.[0] ?? '') && (await bestInstead(directory, model))
+    return isRejected ? { ...newest, state: { ...newest.state, hosts: [] } } : newest
+  }
   const { parameters } = await readPagedCheckpoint(path, { runId: run })
   // The optimizer's state belongs to the final model.
   return { ...newest, path, state: { ...newest.state, parameters, optimizer: {}, optimizerAge: 0 } }

@@ -9,6 +9,7 @@ import type { StoreOf } from './checkpoint-store.ts'
 import { readExpert, writeExpert } from './expert-file.ts'
 import { bareState, type ModelState } from './model-state.ts'
 import type { RunDirectory } from './run-directory.ts'
+import { shardLayouts } from './shard-layouts.ts'
 import { clearFor, SiteStateFolders } from './site-state.ts'
 
 interface StoreInit {
@@ -33,6 +34,8 @@ export function checkpointStore(
     specification: canonicalSpecification(specification),
     router: experts?.router,
   }
+  // The host of a split model may have held other shards in an earlier session.
+  const expected = shardLayouts(trainer, specification).length > 0 ? { runId: constant.runId } : constant
   const outerFolder = join(directory.paths.root, 'outer')
   const foldersOf = (state?: SiteState) => state && new SiteStateFolders(state, directory.paths.root, telemetry)
   const siteState = foldersOf(trainer.siteState)
@@ -66,7 +69,7 @@ export function checkpointStore(
         )
         await siteState?.storeCandidate(path)
       },
-      read: async which => (await latestPaged(join(directory.paths.root, which), constant))?.state,
+      read: async which => (await latestPaged(join(directory.paths.root, which), expected))?.state,
     },
     outer: {
       async write({ phi, velocity, age }, step) {

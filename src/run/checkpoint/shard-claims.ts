@@ -20,9 +20,16 @@ const knownShard = shardState.extend({
  */
 export const shardClaims = z.array(knownShard.extend({ held: shardState.optional() })).max(MAX_SHARDS)
 
-/** The shards that a peer ends with. */
+/** The shards that a peer ends with. `start` is the hash that one began the run with, if the peer has those values. */
 export const finalShards = z
-  .array(shardState.extend({ name: shardName, hash: modelHash, isCopy: z.boolean().optional() }))
+  .array(
+    shardState.extend({
+      name: shardName,
+      hash: modelHash,
+      start: modelHash.optional(),
+      isCopy: z.boolean().optional(),
+    }),
+  )
   .max(MAX_SHARDS)
 
 /** What a checkpoint stores about a split model. A `lead` is the steps by which a shard is ahead of its host's step. */

@@ -8,6 +8,7 @@ import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamBase } from '../../run/adapters/adapted-model.ts'
 import { isDirectory } from '../../run/checkpoint/open-checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { readRound } from '../../run/checkpoint/stored-rounds.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import { readPersonalDetails, writePersonalDetails } from '../../run/own-data/details-record.ts'
 import { withReading } from '../../run/own-data/site-data.ts'
@@ -18,17 +19,21 @@ import { type EvaluationOptions, evaluationData } from './evaluation-data.ts'
 
 /**
  * Counts the details in a site's data that a run's model and its base complete, and notes that in the run directory.
+ * @param isFinal whether to check the final model, which partners hold too, even if the run delivers the one in best/
  * @throws MurmurError `USAGE` for a model of no run on text; see `evaluationData`, `openScorer`
  */
 export async function checkDetails(
   context: TaskContext,
   path: string,
-  options: EvaluationOptions & ScorerOptions,
+  { isFinal = false, ...options }: EvaluationOptions & ScorerOptions & { isFinal?: boolean },
 ): Promise<CompletedDetails> {
   const { output, signal } = context
   // The record is about the directory's own round, also if that is a trial or unfinished.
   const { checkpoints } = runPaths(path)
-  const checkpoint = (await isDirectory(checkpoints)) ? checkpoints : path
+  const isRun = await isDirectory(checkpoints)
+  const round = isRun && !isFinal ? await readRound(path) : undefined
+  const best = round?.delivered === round?.checkpoint ? undefined : round?.delivered
+  const checkpoint = best ?? (isRun ? checkpoints : path)
   const model = await streamLanguageModel(
     checkpoint,
     { ...options, fetchShards, audience: 'home' },
@@ -56,9 +61,9 @@ export async function checkDetails(
     model: await countCompleted(context, model, details, { ...options, name: 'model' }),
     base: base ? await countCompleted(context, base, details, { ...options, name: 'base' }) : null,
   }
-  // The record speaks of a directory's newest model and its own data.
+  // The record speaks of a directory's own data. What an earlier model completes must not hide what the final one does.
   const record = !options.data && (await readPersonalDetails(path))
-  if (record) await writePersonalDetails(path, { ...record, completed })
+  if (record && !(best && record.completed)) await writePersonalDetails(path, { ...record, completed })
   return completed
 }
 

@@ -5,6 +5,7 @@ import { rootMeanSquare } from '../../core/vectors/vector.ts'
 import { openForeignModel } from '../../pretrained/foreign-model.ts'
 import { latestCheckpoint, readCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../../run/checkpoint/checkpoint-file.ts'
+import { deliveredModel } from '../../run/checkpoint/delivered-model.ts'
 import { isDirectory } from '../../run/checkpoint/open-checkpoint.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readEvents } from '../../run/records/read-events.ts'
@@ -77,8 +78,9 @@ export async function inspectPath(path: string, output: Reporter, signal: AbortS
 
 async function inspectRun(paths: RunPaths, output: Reporter, signal: AbortSignal): Promise<Inspection> {
   const specification = await readRunSpecification(paths)
-  const found = await latestCheckpoint(paths.checkpoints)
-  for (const problem of found?.problems ?? []) output.warn(problem.message)
+  const newest = await latestCheckpoint(paths.checkpoints)
+  for (const problem of newest?.problems ?? []) output.warn(problem.message)
+  const found = newest && (await deliveredModel(paths.root, newest, message => output.warn(message)))
   return {
     path: paths.root,
     run: specification && runId(specification),

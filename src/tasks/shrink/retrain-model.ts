@@ -6,6 +6,7 @@ import { type LaunchInit, startPeer, trainAlone } from '../../peer/launch.ts'
 import type { Listening } from '../../peer/starting/setup/run-role.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { latestCheckpoint } from '../../run/checkpoint/checkpoint.ts'
+import { deliveredModel } from '../../run/checkpoint/delivered-model.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { FirstWeights } from '../../run/opening/first-weights.ts'
 import { isLost, missingText } from '../../run/records/result-text.ts'
@@ -131,7 +132,8 @@ async function takeParameters({ memory }: LanguageModel, { run, directory, speci
   if (!found || found.state.step < specification.steps!) {
     throw new MurmurError({ code: 'CHECKPOINT_INVALID', message: `${directory} has no checkpoint of the last step` })
   }
-  const { tensors, parameters } = found.state
+  // The notices would name a directory that the user has not made.
+  const { tensors, parameters } = (await deliveredModel(directory, found, () => {})).state
   let end = 0
   for (const { name, shape } of tensors) {
     const begin = end

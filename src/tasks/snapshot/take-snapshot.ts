@@ -1,5 +1,5 @@
 import { readdir, readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { openTokenizer } from '../../compute/data/tokenizers/open-tokenizer.ts'
 import { parseTokenizer } from '../../compute/data/tokenizers/parse-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizers/tokenizer.ts'
@@ -20,8 +20,9 @@ import { withAllShards } from '../../run/checkpoint/checkpoint-shards.ts'
 import { openFromRun } from '../../run/checkpoint/complete-model.ts'
 import { chosenRun } from '../../run/checkpoint/continued-run.ts'
 import { meanState } from '../../run/checkpoint/mean-state.ts'
-import { isDirectory, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { isDirectory, type OpenedCheckpoint, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { hasFinished, readRound } from '../../run/checkpoint/stored-rounds.ts'
 import type { SwarmSnapshot } from '../../run/checkpoint/write-snapshot.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -29,8 +30,9 @@ import type { TaskContext } from '../context.ts'
 import { fetchShards } from '../models/fetch-models.ts'
 
 /**
- * Takes a snapshot from the newest checkpoints of peers on this machine, which may go on training. Whole models are
- * averaged, and the shards of a split model are put together.
+ * Takes a snapshot from the directories of peers on this machine: the model that a finished run delivers, or else their
+ * newest checkpoints, while they may go on training. Whole models are averaged, and the shards of a split model are put
+ * together.
  * @param places run directories of one run, or folders with run directories
  */
 export async function snapshotOfDirectories(
@@ -39,22 +41,37 @@ export async function snapshotOfDirectories(
 ): Promise<SwarmSnapshot> {
   const paths = (await Promise.all(places.map(async place => runsIn(await chosenRun(place))))).flat()
   const [first = '', ...others] = paths
-  const opened = await openCheckpoint(runPaths(first).checkpoints, ({ message }) => output.warn(message))
-  const { router } = runPaths(first)
-  const find = (file: 'tokenizer' | 'router') => readFile(file === 'router' ? router : runPaths(first).tokenizer)
+  const present = (await isDirectory(runPaths(first).checkpoints)) ? await readRound(first) : undefined
+  const path = present && !hasFinished(present) ? runPaths(first).checkpoints : first
+  const found = await openCheckpoint(path, ({ message }) => output.warn(message))
+  const taken = await combine({ output, signal }, found, others)
+  const files = runPaths(dirname(dirname(resolve(found.path))))
+  // A swarm that starts from a best model goes on training it, and knows nothing of how its run ended.
+  const state = found.state.progress?.scored ? { ...taken.state, progress: undefined } : taken.state
+  return { ...taken, state, peers: paths, find: file => readFile(files[file]) }
+}
+
+/** Makes one model of a peer's checkpoint and those that belong with it in the others' directories. */
+async function combine(
+  { output, signal }: Pick<TaskContext, 'output' | 'signal'>,
+  opened: OpenedCheckpoint,
+  others: readonly string[],
+): Promise<Pick<SwarmSnapshot, 'specification' | 'state'>> {
   if (divisionOf(opened.specification)) {
     const { specification, state } = await withAllShards({ fetchShards }, opened, others, signal)
-    return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 }, peers: paths, find }
+    return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 } }
   }
   const { specification } = opened
   if (expertsOf(specification.model) !== undefined) {
     const { state, absent } = await withExperts({ fetchShards }, opened, undefined, others, signal)
     if (absent.length > 0)
       output.warn(`The snapshot lacks ${absent.join(', ')}: add the run directories of their hosts`)
-    return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 }, peers: paths, find }
+    return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 } }
   }
   const rest = await Promise.all(others.map(path => openFromRun(path, opened.state.runId)))
-  return { specification, state: meanState([opened, ...rest].map(({ state }) => state)), peers: paths, find }
+  // All sites have scored the same best model, so there is nothing to average.
+  const averaged = opened.state.progress?.scored ? [opened] : [opened, ...rest]
+  return { specification, state: meanState(averaged.map(({ state }) => state)) }
 }
 
 /** Returns the run directories in a folder such as that of a demo. Any other place stands for itself. */

@@ -1,5 +1,6 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../../core/errors.ts'
+import type { ShardResult } from '../../../core/events/run-report.ts'
 import { warn } from '../../../core/events/telemetry.ts'
 import { MOST_AUTHORS, type ModelVersion } from '../../../core/model/model-version.ts'
 import { settledDeadline } from '../../../core/time/deadline.ts'
@@ -49,6 +50,8 @@ export interface Candidate {
   version: ModelVersion
   /** What this site measured for the parameters, if it has validation data. */
   evaluation?: Evaluation | undefined
+  /** The shards of a split model, once they are known. `parameters` are then this peer's, and `model` names the whole. */
+  shards?: readonly ShardResult[] | undefined
   /** Whether this is the model that the run has ended with. @default false */
   isFinal?: boolean
 }

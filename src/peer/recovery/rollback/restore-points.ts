@@ -12,6 +12,7 @@ import { bestModelText, isClearlyHigher, lossNoise } from '../../../run/records/
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
 import type { Candidates } from '../../member/common-model.ts'
+import { isOfHosts, type SplitStart } from '../../member/hosting.ts'
 import type { ServiceStart, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
@@ -96,7 +97,7 @@ export class RestorePoints implements SiteService {
 
   /** Whether the run can end with its best model, as far as this site knows. */
   get canDeliver(): boolean {
-    return this.#savesBest && this.#mayTell && this.#c.trainer.score !== undefined && !this.#scoring.wasTooCostly
+    return this.#scoresCandidates && this.#mayTell && !this.#scoring.wasTooCostly
   }
 
   /** Which candidate a site has saved depends on its scores, so a site that withholds them does not name it. */
@@ -106,19 +107,20 @@ export class RestorePoints implements SiteService {
 
   async start({ signal, hasRolledBack }: ServiceStart): Promise<void> {
     if (hasRolledBack) this.onRollback()
-    const { checkpoints, transport, trainer, scorecard } = this.#c
-    const best = await checkpoints.kept?.read('best').catch(this.#onDamage)
+    const { checkpoints, transport, member, scorecard } = this.#c
+    const stored = await checkpoints.kept?.read('best').catch(this.#onDamage)
+    const best = stored && isOfHosts(stored, member) ? stored : undefined
     const { validation: losses, scored } = best?.progress ?? {}
     const { presumed = {}, isStart } = scored ?? {}
     // A crash between the two files leaves the loss of an earlier best model, which is nearer than none.
     const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
     if (best && losses) this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed, isStart }
     if (scorecard.best?.model !== scored?.model) scorecard.best = undefined
-    release(best?.parameters)
+    release(stored?.parameters)
     this.#stopSignal = signal
     signal.addEventListener('abort', () => void this.#scoring.stop())
-    if (this.#savesBest && !best) await this.#start.capture().catch(this.#onFailure)
-    if (this.#savesBest && trainer.score) await this.#scoring.start()
+    if (this.#savesBest && !best) await this.#start.capture(signal).catch(this.#onFailure)
+    if (this.#scoresCandidates) await this.#scoring.start()
     this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
     await this.#obey().catch(this.#onDamage)
     await this.restoring
@@ -135,7 +137,7 @@ export class RestorePoints implements SiteService {
 
   /** Called when a validation is due. Returns its result, if scoring a candidate for the best model gives that too. */
   onValidationDue(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
-    return this.#savesBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
+    return this.#scoresCandidates ? this.#scoring.propose(signal) : undefined
   }
 
   onValidation(evaluation: Evaluation | undefined): void {
@@ -155,8 +157,12 @@ export class RestorePoints implements SiteService {
     const { scorecard, history, plan, member, transport } = this.#c
     const { best, latest } = scorecard
     if (!best || !this.#mayTell || !this.#savesBest || member.isLeftOut) return undefined
-    const { model, step, loss, accuracy, rollbacks } = best
+    const { step, loss, accuracy, rollbacks } = best
     const { isStart } = this.#best.current ?? {}
+    // Of a split model only the start is offered: no other earlier model has all its shards stored.
+    const { start } = member.hosting
+    const model = start ? isStart && start.model : best.model
+    if (!model) return undefined
     const finalAccuracy = this.#accuracyOf(latest, isStart)
     // A best model from before a rollback is not offered, unless it was the target: the organizer may have gone back
     // because of what it had learned.
@@ -175,7 +181,12 @@ export class RestorePoints implements SiteService {
   }
 
   /** Saves the final model if it is the best. The sites that hold it have scored it for the report. */
-  async onFinal({ sites, bestModel }: RunReport): Promise<void> {
+  async onFinal({ sites, bestModel }: RunReport, signal: AbortSignal): Promise<void> {
+    const { start } = this.#c.member.hosting
+    if (bestModel && start?.model === bestModel && this.#c.scorecard.best?.model !== bestModel) {
+      await this.#keep([], () => this.#saveSplitStart(start, signal), { canRetry: true })
+      if (this.#c.scorecard.best?.model !== bestModel) return
+    }
     const { best } = this.#c.scorecard
     if (best && best.model === bestModel) return this.#adviseBest(best.step, true, this.#best.current?.isStart)
     if (!this.#savesBest || this.#c.member.isLeftOut) return
@@ -195,7 +206,8 @@ export class RestorePoints implements SiteService {
     if (!current?.isStart) {
       const step = this.#best.stepIfBetter(scores)
       if (step !== undefined) this.#adviseBest(step, false)
-    } else if (!standing && scores.length > 0 && !this.#hasGainedAccuracy) this.#adviseBest(current.step, false, true)
+    } else if (!standing && scores.length > 0 && !this.#hasGainedAccuracy && (!start || start.model))
+      this.#adviseBest(current.step, false, true)
   }
 
   get #hasGainedAccuracy(): boolean {
@@ -256,8 +268,11 @@ export class RestorePoints implements SiteService {
   }
 
   get #savesBest(): boolean {
-    const { checkpoints, member } = this.#c
-    return checkpoints.kept !== undefined && member.hosting.form === 'whole'
+    return this.#c.checkpoints.kept !== undefined
+  }
+
+  get #scoresCandidates(): boolean {
+    return this.#savesBest && this.#c.trainer.score !== undefined && !this.#c.member.hosting.start
   }
 
   readonly #onDamage = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-damaged', error)
@@ -306,10 +321,21 @@ export class RestorePoints implements SiteService {
       const model = outcome.result?.model ?? (await hashLong(parameters, clock))
       const { version } = history
       const evaluation = this.#c.scorecard.latest
-      await this.#saveInTime({ parameters, model, step, version, evaluation, isFinal: true }, standing)
+      const shards = outcome.result?.shards
+      await this.#saveInTime({ parameters, model, shards, step, version, evaluation, isFinal: true }, standing)
     } finally {
       release(parameters)
     }
+  }
+
+  /** Saves this peer's share of a split run's starting model under the hash of the whole, which the report names. */
+  async #saveSplitStart(start: SplitStart, signal: AbortSignal): Promise<void> {
+    const { history, firstStep } = this.#c
+    const parameters = this.#savesBest && (await start.ownValues(signal))
+    const step = this.#best.current?.step ?? firstStep
+    const { model, shards } = start
+    if (parameters && model)
+      await this.#saveInTime({ parameters, model, shards, step, version: history.version }, START)
   }
 
   /**
@@ -324,10 +350,10 @@ export class RestorePoints implements SiteService {
   }
 
   async #save(
-    { parameters, model, step, version, evaluation, isFinal }: Candidate,
+    { parameters, model, shards, step, version, evaluation, isFinal }: Candidate,
     { losses, presumed, isStart }: Standing,
   ): Promise<void> {
-    const { checkpoints, member, transport, scorecard } = this.#c
+    const { checkpoints, member, transport, scorecard, outcome } = this.#c
     const { sharesScore } = this.#scoring
     // People pass this file on, so a loss that the site withholds is left out, and stored in the scorecard instead.
     const shared = (all: Standing['losses']): Standing['losses'] =>
@@ -343,16 +369,19 @@ export class RestorePoints implements SiteService {
         modelVersion: version,
         validation: shared(losses),
         scored: { model, presumed: shared(presumed), ...(isStart && { isStart }) },
+        ...(shards && outcome.result && { result: { ...outcome.result, model, shards } }),
       },
     }
     await checkpoints.kept?.writeBest(best, isFinal)
     this.#best.current = { step, losses, presumed, isStart }
-    const loss = (isStart ? evaluation?.loss : losses[transport.id]) ?? null
+    // A split run's starting model is saved a second time, and keeps its scores.
+    const known = isStart && shards ? scorecard.best : undefined
+    const loss = (isStart ? (evaluation ?? known)?.loss : losses[transport.id]) ?? null
     scorecard.best = {
       model,
       step,
       loss,
-      accuracy: this.#accuracyOf(evaluation, isStart),
+      accuracy: known?.accuracy ?? this.#accuracyOf(evaluation, isStart),
       rollbacks: version.rollbacks,
     }
     if (!sharesScore) scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]

@@ -38,29 +38,39 @@ export class StartingModel {
   }
 
   /** Copies the model, if the run has not trained it yet. Call it before the site lets others begin to train. */
-  async capture(): Promise<void> {
+  async capture(signal: AbortSignal): Promise<void> {
     const { trainer, member, common, history, checkpoints } = this.#c
-    if (!trainer.evaluate || !member.hasText || !this.#isUntrained) return
+    if (!(this.#isSplit || (trainer.evaluate && member.hasText)) || !this.#isUntrained) return
     const frozen = await common.freeze()
     const parameters = await copyOf(trainer, frozen.parameters).finally(() => release(frozen.parameters))
+    await member.hosting.completeStart?.(parameters, signal)
     const saveState = trainer.siteState && (await checkpoints.kept?.siteState?.prepareCandidate())
     // A loop answers only when it is about to step. If it fails to, its state is saved along with the model instead.
     const localState = saveState?.().catch(discard('saving the state of the starting model'))
     this.#held = { parameters, step: frozen.step, version: history.version, localState }
+    if (!member.hasText) this.onValidation(undefined, signal)
+  }
+
+  /** Others need this peer's share of a split model, whether or not it has a score of its own. */
+  get #isSplit(): boolean {
+    return this.#c.member.hosting.start !== undefined
   }
 
   get #isUntrained(): boolean {
     const { member, plan, trainer, history, firstStep } = this.#c
     // Under a deadline, a late joiner counts its own steps from 0, although the model that it took is trained.
     if (firstStep === 0 && workIn(history.version) > 0) return false
+    // A shard that the organizer has reset counts its steps from 0 again.
+    if (member.hosting.versions?.claims().some(({ version }) => version > 0)) return false
     return member.progress.step === firstStep && plan.done < 1 && trainer.paged?.stepsUnasked !== 'already'
   }
 
   /** Saves the model in the background, if this validation is its own. */
-  onValidation(evaluation: Evaluation | undefined, signal: AbortSignal): void {
+  onValidation(measured: Evaluation | undefined, signal: AbortSignal): void {
     const held = this.#held
     // Some loops cannot evaluate before their first update.
-    if (!held || !evaluation || evaluation.step > held.step + 1) {
+    const evaluation = held && measured && measured.step <= held.step + 1 ? measured : undefined
+    if (!held || !(evaluation || this.#isSplit)) {
       this.drop()
       return
     }

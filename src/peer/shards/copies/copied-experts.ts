@@ -1,10 +1,13 @@
 import { trainsExperts } from '../../../compute/trainer/trainer.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { usage } from '../../../core/errors.ts'
 import type { ShardResult } from '../../../core/events/run-report.ts'
-import { isExpert, trainedShards } from '../../../core/model/shard-layout.ts'
+import { expertLayout, isExpert, trainedShards } from '../../../core/model/shard-layout.ts'
+import { type LongVector, writeRange } from '../../../core/vectors/long-vector.ts'
 import { withReplaceableHandlers } from '../../../network/replaceable-handlers.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import { WholeModel } from '../../member/hosting.ts'
+import { fetchShardVector } from '../../transfer/fetch-shard-vector.ts'
 import { assemble } from '../hosting/assemble.ts'
 import type { HostingComponents, HostingInit } from '../hosting/split-model.ts'
 import { MixtureHosting } from './mixture-hosting.ts'
@@ -18,6 +21,7 @@ export class CopiedExperts extends WholeModel {
   readonly #init: HostingInit
   readonly #copyEvery: number
   #mixture: MixtureHosting
+  #hasFetchedCopies = false
 
   constructor(components: HostingComponents, init: HostingInit, copyEvery: number) {
     super('mixture')
@@ -31,6 +35,27 @@ export class CopiedExperts extends WholeModel {
   override async onJoined(wasBehind: boolean, signal: AbortSignal): Promise<void> {
     if (this.#c.member.life.phase === 'resuming') this.#mixture = this.#createMixture()
     await this.#mixture.start(wasBehind, signal)
+    this.#hasFetchedCopies = wasBehind
+  }
+
+  /** A joiner's copies are quantized, but the run can deliver its starting model only if all sites hold the same bits. */
+  async completeStart(parameters: LongVector, signal: AbortSignal): Promise<void> {
+    if (!this.#hasFetchedCopies) return
+    const { trainer, member } = this.#c
+    const { membership, hosts, progress } = member
+    const link = { ...this.#c, run: runId(this.#init.specification) }
+    for (const { name, offset } of trainer.layout.shards.filter(
+      ({ name }) => isExpert(name) && !hosts.includes(name),
+    )) {
+      const exact = await fetchShardVector(
+        link,
+        expertLayout(trainer.layout, name),
+        membership.hosts(name),
+        signal,
+      ).catch(discard('fetching the starting values of an expert'))
+      if (exact?.steps !== progress.step) return
+      await writeRange(parameters, offset, exact.parameters)
+    }
   }
 
   override onStep(step: number): void {

@@ -2,6 +2,7 @@ import { sha256Of } from '../../../core/bytes/sha256.ts'
 import { messageOf } from '../../../core/errors.ts'
 import type { ShardResult } from '../../../core/events/run-report.ts'
 import { warn } from '../../../core/events/telemetry.ts'
+import type { Shard } from '../../../core/model/layout.ts'
 import { expertLayout, isExpert } from '../../../core/model/shard-layout.ts'
 import { Semaphore } from '../../../core/time/semaphore.ts'
 import { hashLong } from '../../../core/vectors/long-vector.ts'
@@ -31,6 +32,8 @@ interface AssembleComponents
   /** A mixture has `mixture`, and every other split model `parts`. */
   parts?: ShardVersions
   mixture?: { madeAt(expert: string): number | undefined }
+  /** The hashes that this peer's shards began the run with, by name. @default none is known */
+  starts?: ReadonlyMap<string, string>
 }
 
 type Offer = FinalShard & { peer: PeerId; trunk: string | undefined }
@@ -56,27 +59,29 @@ export async function assemble(
   const shards = names.map(name => choose(components, name, offers, trunk?.hash))
   if (mixture) await copyExperts({ ...components, run: runId(specification) }, shards, signal)
   const steps = Math.max(...offers.filter(({ hash }) => hash === trunk?.hash).map(offer => offer.steps))
-  return trunk ? [{ ...trunk, steps, host: null }, ...shards] : shards
+  return trunk ? [{ name: TRUNK, version: trunk.version, steps, hash: trunk.hash, host: null }, ...shards] : shards
 }
 
 /** Computes the hash of a split model from its shards' hashes, since no peer need hold it as a whole. */
 export const assembledHash = (shards: readonly ShardResult[]): string =>
   sha256Of(shards.map(({ name, hash }) => `${name} ${hash ?? 'missing'}\n`).join(''))
 
-async function ownShards({ trainer, member, parts, mixture, clock }: AssembleComponents): Promise<FinalShard[]> {
+/** Returns where a peer's stage or slice, or its trunk and each of its experts, lie in its vector. */
+export function ownRanges({ trainer: { layout }, member }: Pick<AssembleComponents, 'trainer' | 'member'>): Shard[] {
+  const experts = layout.shards.filter(({ name }) => isExpert(name))
+  const name = member.hosting.form === 'cut' ? member.hosts[0]! : TRUNK
+  return [{ name, offset: 0, length: experts[0]?.offset ?? layout.length }, ...experts]
+}
+
+async function ownShards(components: AssembleComponents): Promise<FinalShard[]> {
+  const { trainer, member, parts, mixture, starts, clock } = components
   const {
     hosts,
     progress: { step },
   } = member
   const { parameters } = await trainer.save()
-  const experts = trainer.layout.shards.filter(({ name }) => isExpert(name))
-  const first = {
-    name: member.hosting.form === 'cut' ? hosts[0]! : TRUNK,
-    offset: 0,
-    length: experts[0]?.offset ?? parameters.length,
-  }
   const shards: FinalShard[] = []
-  for (const { name, ...range } of [first, ...experts]) {
+  for (const { name, ...range } of ownRanges(components)) {
     const copy = isExpert(name) && !hosts.includes(name) && { isCopy: true, steps: mixture?.madeAt(name) ?? 0 }
     shards.push({
       name,
@@ -84,6 +89,7 @@ async function ownShards({ trainer, member, parts, mixture, clock }: AssembleCom
       steps: step,
       ...parts?.own(name),
       ...copy,
+      ...(starts?.has(name) && { start: starts.get(name) }),
       hash: await hashLong(parameters, clock, range),
     })
   }

@@ -15,10 +15,12 @@ import { type CollectionComponents, ShardCollection } from './shard-collection.t
 import { type Arrival, type RecoveryComponents, ShardRecovery } from './shard-recovery.ts'
 import { ShardVersions } from './shard-versions.ts'
 import { ShardWatch } from './shard-watch.ts'
+import { type StartingComponents, StartingShards } from './starting-shards.ts'
 
 export interface HostingComponents
   extends CollectionComponents,
     Pick<RecoveryComponents, 'member' | 'setAside'>,
+    Pick<StartingComponents, 'checkpoints'>,
     Pick<
       RunProgress,
       'plan' | 'pace' | 'roster' | 'reports' | 'pacer' | 'waiting' | 'ownReport' | 'outcome' | 'onLagging' | 'common'
@@ -40,6 +42,7 @@ export interface HostingInit extends SwarmMemberInit, FinishInit, Pick<Arrival, 
 export abstract class SplitModel extends WholeModel {
   readonly versions: ShardVersions
   readonly kept: KeptShards
+  readonly start: StartingShards
   protected readonly c: HostingComponents &
     RecoveryComponents &
     Pick<SwarmMember, 'membership' | 'reputation' | 'layout' | 'nameOf'>
@@ -69,7 +72,8 @@ export abstract class SplitModel extends WholeModel {
     )
     this.c = { ...shared, parts: this.versions }
     this.init = init
-    this.kept = new KeptShards(this.c)
+    this.start = new StartingShards(this.c)
+    this.kept = new KeptShards({ ...this.c, start: this.start })
     this.shardWatch = new ShardWatch(this.c)
     this.#recovery = new ShardRecovery(this.c, this.shardWatch, init)
     this.#collection = new ShardCollection(this.c, member, { ...init, layouts: this.versions.layouts })
@@ -134,13 +138,17 @@ export abstract class SplitModel extends WholeModel {
   }
 
   override async assemble(waitMs: number, signal: AbortSignal): Promise<ShardResult[]> {
-    const shards = await assemble(this.c, { ...this.init, waitMs }, signal)
+    const starts = await this.start.ownHashes()
+    const shards = await assemble({ ...this.c, starts }, { ...this.init, waitMs }, signal)
+    this.start.settle(shards, starts)
     this.#collection.expect(shards)
     return shards
   }
 
-  override finish(signal: AbortSignal): Promise<void> {
-    return this.#collection.finish(signal)
+  override async finish(signal: AbortSignal): Promise<void> {
+    // best/ still holds the starting model only if the final one has not proved better.
+    const offersStart = this.start.shards !== undefined && (await this.start.ownHashes()).size > 0
+    await this.#collection.finish({ offersStart }, signal)
   }
 
   override async handOver(): Promise<void> {

@@ -10,9 +10,10 @@ import type { RunProgress } from '../../progress/run-progress.ts'
 export function warnIfWorse(
   { telemetry, roster, pace, history }: Pick<RunProgress, 'roster' | 'pace' | 'history'> & { telemetry: Telemetry },
   { before, after, best, curve }: SiteScores,
-  { bestModel, sites }: RunReport,
+  { bestModel, sites, shards }: RunReport,
 ): void {
-  if (pace.sites === 'replaceable' || roster.withData.length === 0) return
+  // A lone site can always go back to its start, unless a host that had a share of that model is gone.
+  if (pace.sites === 'replaceable' || (roster.withData.length === 0 && !shards)) return
   const delivered = best?.model === bestModel ? best : undefined
   // The best model was measured as the validations were, on fewer examples than the first and the final one.
   const [first, last] = delivered ? [curve[0]?.[1], delivered.loss ?? undefined] : [before?.loss, after?.loss]
