@@ -6,6 +6,7 @@ import { divisionOf } from '../../run/specification/division.ts'
 import { frozenModels } from '../../run/specification/frozen-models.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { predictsTokens } from '../../run/specification/sites.ts'
+import { startsOver } from '../../run/specification/starts-over.ts'
 import { storedYaml } from '../../run/specification/stored-yaml.ts'
 import {
   describeTokenizer,
@@ -62,7 +63,7 @@ function specificationPairs(specification: RunSpecification | undefined): [strin
   const paths = data.kind === 'text' ? data.paths.join(', ') || 'package documentation' : data.images
   return [
     ['name', name],
-    ['continues', parent && `run ${parent}`],
+    ['continues', parent && `run ${parent}${startsOver(specification) ? ', but without its model' : ''}`],
     ['model', `${describeModel(model)}${division ? `, in ${division.count} ${division.kind}s` : ''}`],
     ...frozenModels(specification).map(({ key, file }): [string, string] => [
       key,

@@ -10,7 +10,7 @@ import type { Experiment } from './experiment.ts'
 // were run, and a copy of each averaging rule, which its author will go on editing.
 
 /** A rule's path within the report's folder, and its bytes. */
-export interface RuleCopy {
+interface RuleCopy {
   path: string
   content: Uint8Array
 }

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
-import { lineageOf, readHistory, startsOver } from '../../run/checkpoint/ancestors.ts'
+import { lineageOf, readHistory } from '../../run/checkpoint/ancestors.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { deliveredState } from '../../run/checkpoint/delivered-model.ts'
@@ -22,6 +22,7 @@ import {
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import { startsOver } from '../../run/specification/starts-over.ts'
 import { keyText, readTerms, requireTerms, type TermsInit } from './terms.ts'
 
 interface FollowInit extends Omit<TermsInit, 'isTrained'> {

@@ -35,13 +35,6 @@ export const readHistory = async (root: string): Promise<History> => ({
   undone: lastUndone(await readAdopted(root)),
 })
 
-/** Whether a later round has started over, so that its model descends from no earlier one. */
-export const startsOver = ({ origin }: RunSpecification): boolean => origin?.descent?.length === 0
-
-/** Whether a run began with the untrained model, or with the weights that its user gave. */
-export const isFirstOfItsModel = (specification: RunSpecification): boolean =>
-  !specification.parent || startsOver(specification)
-
 /**
  * Returns the stored rounds that a run's model descends from, the nearest first. Rounds that were undone and trials
  * that were not adopted are never among them.

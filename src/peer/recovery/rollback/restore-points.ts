@@ -11,6 +11,7 @@ import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
 import { bestModelText, isClearlyHigher, lossNoise } from '../../../run/records/best-scores.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
+import { isFirstOfItsModel } from '../../../run/specification/starts-over.ts'
 import type { Candidates } from '../../member/common-model.ts'
 import { isOfHosts, type SplitStart } from '../../member/hosting.ts'
 import type { ServiceStart, SiteService } from '../../member/services.ts'
@@ -235,7 +236,8 @@ export class RestorePoints implements SiteService {
    */
   #accuracyOf(evaluation: Evaluation | undefined, isStart = false): number | undefined {
     const { scoresAnswers, hasLongAnswers } = this.#c.trainer.description
-    const counts = (isStart && !this.#run.parent) || (scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run))
+    const counts =
+      (isStart && isFirstOfItsModel(this.#run)) || (scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run))
     return counts && Number.isFinite(evaluation?.metrics.accuracy) ? evaluation?.metrics.accuracy : undefined
   }
 

@@ -7,6 +7,7 @@ import type { Baseline, ReportStore } from '../../../run/records/report-files.ts
 import { METRIC_NAME, MOST_METRICS, MOST_POINTS, measured, scoreSchema } from '../../../run/records/report-schema.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
+import { isFirstOfItsModel } from '../../../run/specification/starts-over.ts'
 import type { DisclosureInit } from '../../disclosure/disclosure.ts'
 import { guaranteeOf } from '../../disclosure/guarantee.ts'
 import { type FinishInit, lingerMs } from '../../member/ending.ts'
@@ -107,7 +108,7 @@ export class Scorecard implements SiteService {
     const { plan } = this.#c
     if (!this.#lacksBefore || plan.pace.mode === 'free' || plan.isOwnLoop || this.#member.progress.step > 0) return
     // A stage, slice or expert has no loss before its peer has joined.
-    if (this.#member.hosting.versions || (this.#init.introducer && this.#init.specification.parent)) return
+    if (this.#member.hosting.versions || (this.#init.introducer && !isFirstOfItsModel(this.#init.specification))) return
     const model = hashOfModel((await this.#c.trainer.save()).parameters)
     if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
     else this.#c.ownReport.tell({ start: model })

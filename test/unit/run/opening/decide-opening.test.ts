@@ -1,11 +1,11 @@
 import test from 'ava'
 import type { MurmurError } from '../../../../src/core/errors.ts'
-import { startsOver } from '../../../../src/run/checkpoint/ancestors.ts'
 import { hasFinished } from '../../../../src/run/checkpoint/stored-rounds.ts'
 import { decideOpening } from '../../../../src/run/opening/decide-opening.ts'
 import type { DirectoryContents, HeldRun, StartRequest } from '../../../../src/run/opening/read-directory.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { runId } from '../../../../src/run/specification/run-id.ts'
+import { startsOver } from '../../../../src/run/specification/starts-over.ts'
 import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
 const settings = (yaml = 'steps: 100') => withoutChoices(parseSpecification(`name: a\n${yaml}`))
