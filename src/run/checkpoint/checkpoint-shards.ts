@@ -6,7 +6,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/model/layout.ts'
 import { layoutSplitShard, splitIndexOf, splitShardNames } from '../../core/model/shard-layout.ts'
 import { sharedFloats } from '../../core/vectors/parameters.ts'
-import { divisionOf } from '../specification/division.ts'
+import { divisionOf, undivided } from '../specification/division.ts'
 import { collectedShards } from './collected-shards.ts'
 import { type FetchShards, openShardsFor, swarmAt, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
@@ -28,7 +28,8 @@ export async function withAllShards(
 ): Promise<OpenedCheckpoint> {
   const division = divisionOf(opened.specification)
   if (!division) return opened
-  const { stages, stageBlocks, slices, activations: _, staleness: __, ...specification } = opened.specification
+  const { stages, stageBlocks } = opened.specification
+  const specification = undivided(opened.specification)
   const model = await wholeModel(opened)
   const parts = stages === undefined ? cutSlices(model, division.count) : cutStages(model, stages, stageBlocks)
   const names = splitShardNames(division)

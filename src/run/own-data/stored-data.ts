@@ -4,6 +4,7 @@ import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { changesOf } from '../checkpoint/successor.ts'
 import { foundersFiles } from '../migrations/founder-files.ts'
 import { dataFiles } from '../specification/data-files.ts'
+import { undivided } from '../specification/division.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { readAnswers, readDataRecord, readRedaction } from './data-record.ts'
@@ -24,8 +25,7 @@ export async function siteData(directory: string, specification: RunSpecificatio
 async function trainedRun(directory: string, opened: RunSpecification): Promise<RunSpecification> {
   const stored = await readRunSpecification(runPaths(directory)).catch(() => undefined)
   if (!stored) return opened
-  const { stages, stageBlocks, slices, ...whole } = stored
-  return changesOf(whole, opened).length === 0 ? stored : opened
+  return changesOf(undivided(stored), opened).length === 0 ? stored : opened
 }
 
 /**

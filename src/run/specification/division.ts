@@ -10,3 +10,9 @@ export function divisionOf({
   if (stages !== undefined) return { kind: 'stage', count: stages, ...(stageBlocks && { blocks: stageBlocks }) }
   return slices === undefined ? undefined : { kind: 'slice', count: slices }
 }
+
+/** Returns the run without the settings that cut its model into stages or slices. */
+export function undivided(specification: RunSpecification): RunSpecification {
+  const { stages, stageBlocks, slices, activations, staleness, ...whole } = specification
+  return whole
+}
