@@ -2,6 +2,7 @@ import type { Recorded } from '../../core/events/telemetry.ts'
 import { createAverager } from '../../exchange/algorithms/registry.ts'
 import { trainAlone } from '../../peer/launch.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { undivided } from '../../run/specification/division.ts'
 import { stepsOfEpochs } from '../../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { siteSettings } from '../../run/specification/sites.ts'
@@ -30,8 +31,7 @@ export function armRecipes(
   examples: number,
   tracksBest: boolean,
 ): Record<'alone' | 'personal', Recipe> {
-  const { tokens, time, stages, stageBlocks, activations, round, parent, ancestors, origin, sites, ...run } =
-    specification
+  const { tokens, time, round, parent, ancestors, origin, sites, ...run } = undivided(specification)
   const { index: _, ...base } = run.base!
   const batch = Math.min(run.batch, examples)
   const recipe = (arm: string, steps: number, rate: number): Recipe => ({
