@@ -24,14 +24,14 @@ from virtual_swarm import Loop, VirtualSwarm
 CHECKOUT = Path(__file__).resolve().parents[3]
 # A file of src/exchange/sparse, a text in it, and what replaces that.
 REMOVALS = {
-    "kept change": ("own-change.ts", "share: retained", "share: 0"),
+    "kept change": ("own-change.ts", "({ retained }) => retained", "() => 0"),
     "wait for the others": ("publisher.ts", "inFlight: 12", "inFlight: 0"),
     "agreement": ("influence.ts", "Math.max(0, cosine)", "1"),
-    "leading directions": ("outer-step.ts", "putBack(leading, rate)", "putBack(rate, rate)"),
+    "leading directions": ("influence.ts", "isAdapter ? Math.sqrt(rate) : 1", "rate"),
     "joint directions": ("directions.ts", "of heard)", "of [])"),
     "discount": ("influence.ts", "Math.min(1, agreement / AGREED)", "0"),
     "longer adapter steps": ("influence.ts", "isAdapter ? delivered : 0", "0"),
-    "plain final flush": ("outer-step.ts", "1 / this.tensors[block.tensor]!.rate", "1"),
+    "plain final flush": ("own-change.ts", "=> 1 / rate", "=> 1"),
 }
 
 

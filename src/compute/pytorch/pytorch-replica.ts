@@ -1,4 +1,5 @@
 import type { ParameterLayout } from '../../core/model/layout.ts'
+import type { SparseCall } from '../../core/vectors/parameters.ts'
 import type { Batch, Measurement } from '../engine/engine.ts'
 import { optimizerState } from '../optim/registry.ts'
 import type { UpdateSettings } from '../optim/update-settings.ts'
@@ -44,6 +45,8 @@ export class PytorchReplica implements Replica {
   readonly #settings: UpdateSettings
   /** The room for `visitState`, which is reused because fresh pages cost more than the copy. */
   #visited = new Float32Array(0)
+  /** A failure of `workSparse`. It ends training, which could no longer reach other sites. */
+  #failure: unknown
 
   private constructor(components: PytorchReplicaComponents, settings: UpdateSettings) {
     this.#c = components
@@ -78,6 +81,7 @@ export class PytorchReplica implements Replica {
   /** Ignores `signal`: the worker would still make a step that was given up here. */
   async update(batch: Batch, init: UpdateInit): Promise<UpdateReport> {
     refuseReduce(init, this.backend)
+    if (this.#failure) throw this.#failure
     const { passes, expert } = this.#c
     const { learningRate, age, position, stepsLeft = 0, meanwhile } = init
     expert?.beginStep(age, position)
@@ -113,6 +117,17 @@ export class PytorchReplica implements Replica {
 
   async slope(offset: number, delta: Float32Array): Promise<number | undefined> {
     return (await this.#c.passes.worker.request('slope', { offset }, { values: delta })).values[0]
+  }
+
+  workSparse({ fields, bytes }: SparseCall, bias: number): Promise<SparseCall> {
+    this.changes++
+    return this.#c.passes.worker.request<SparseCall>('sparse', { fields, bias }, { values: bytes }).then(
+      reply => ({ fields: reply.fields, bytes: reply.bytes }),
+      (error: unknown) => {
+        this.#failure ??= error
+        throw error
+      },
+    )
   }
 
   async visitState({ name, offset, length, writes }: StateRange, visit: (values: Float32Array) => void): Promise<void> {

@@ -81,12 +81,13 @@ export class ReplicaMoments {
       const length = spans.at(-1)!.own + spans.at(-1)!.shared.length - begin
       await this.#replica.visitState?.({ name, offset: begin, length, writes }, values => {
         for (const { own, shared } of spans)
-          visit(values.subarray(own - begin, own - begin + shared.length), shared, this.#bias(kind, age), kind)
+          visit(values.subarray(own - begin, own - begin + shared.length), shared, this.bias(kind, age), kind)
       })
     }
   }
 
-  #bias(kind: keyof Moments, age: number): number {
+  /** Returns the ratio of the optimizer's own values to bias-corrected ones. */
+  bias(kind: keyof Moments, age: number): number {
     const optimizer = this.#optimizer
     if (optimizer.kind === 'sgd') return (1 - optimizer.momentum ** age) / (1 - optimizer.momentum)
     return 1 - (kind === 'first' ? optimizer.beta1 : optimizer.beta2) ** age

@@ -1,6 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout, TensorSpec } from '../../core/model/layout.ts'
 import type { GradientNorms } from '../../core/model/step-scaling.ts'
+import type { SparseCall } from '../../core/vectors/parameters.ts'
 import type { BackendName, Batch, GradientInit, MeasureInit, Measurement } from '../engine/engine.ts'
 import type { Pooling } from '../optim/pooling.ts'
 import type { ExpertFeedback } from './expert-feedback.ts'
@@ -109,6 +110,8 @@ export interface Replica {
    * undefined, because gradients are stored only from then on. Absent where gradients are out of reach.
    */
   slope?(offset: number, delta: Float32Array): number | undefined | Promise<number | undefined>
+  /** See `ParameterHost.workSparse`. @param bias the second moment's ratio to the bias-corrected one */
+  workSparse?(call: SparseCall, bias: number): Promise<SparseCall>
   /** Shows `visit` a range of a vector of `optimizerState`, which it may change if `writes` is set. */
   visitState?(range: StateRange, visit: (values: Float32Array) => void): Promise<void>
   /** Copies parameters and optimizer state. */

@@ -72,6 +72,7 @@ export class LocalTrainer implements Trainer {
   readonly stage: StageHost | undefined
   readonly slice: SliceHost | undefined
   readonly expert: ExpertAccess | undefined
+  readonly workSparse: Trainer['workSparse']
   readonly #c: LocalTrainerComponents
   readonly #init: LocalTrainerInit
   readonly #boundary = new BoundaryTasks()
@@ -108,7 +109,11 @@ export class LocalTrainer implements Trainer {
       read: moment => this.#atBoundary(() => expert.read(moment)),
       write: state => this.#atBoundary(() => expert.write(state)),
     }
-    const { parameters } = components.replica
+    const { replica, moments } = components
+    if (replica.workSparse)
+      this.workSparse = call =>
+        this.#atBoundary(() => replica.workSparse!(call, moments?.bias('second', this.#optimizerAge) ?? 0))
+    const { parameters } = replica
     // A stage or slice changes while it waits for other peers, in the middle of a step, so it is never steady.
     if (parameters && !this.stage && !this.slice) this.steady = SteadyParameters.of(parameters)
   }

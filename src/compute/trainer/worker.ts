@@ -43,6 +43,7 @@ function serveTrainer(main: ThreadCalls<MainCalls>, trainer: Trainer) {
   const methods = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(trainer))).flatMap(
     ([name, { value }]) => (name !== 'constructor' && typeof value === 'function' ? [[name, value.bind(trainer)]] : []),
   )
+  if (trainer.workSparse) methods.push(['workSparse', trainer.workSparse])
   main.serve(Object.fromEntries(methods))
   const reduce: GradientReducer = (gradient, step) => main.call('reduce', gradient, step)
   main.serve<Partial<TrainerCalls>>({

@@ -57,6 +57,29 @@ export interface ParameterHost {
    * @default pairs use `mixMoments`, which drops recent gradients
    */
   addMoments?: ((offset: number, delta: Moments) => Promise<void>) | undefined
+  /**
+   * Does arithmetic of `sparse` averaging where the parameters lie: between two steps, and in the order of the calls.
+   * Only `exchange/sparse/device-work.ts` knows what the calls mean. Their bytes must stay unchanged until the answer.
+   * @default the peer computes on snapshots
+   */
+  workSparse?: ((call: SparseCall) => Promise<SparseCall>) | undefined
+  /** Where `workSparse` finds the values, in ascending order of `offset`. @default at their offsets */
+  readonly spans?: readonly TrainerSpan[] | undefined
+}
+
+/** A call of `ParameterHost.workSparse`, or its answer: fields that JSON can hold, and bytes. */
+export interface SparseCall {
+  fields: Record<string, unknown>
+  bytes: Uint8Array
+}
+
+/** Values that are adjacent both in the run's vector, from `offset`, and in the trainer's, from `own`. */
+export interface TrainerSpan {
+  offset: number
+  own: number
+  length: number
+  /** The factor by which the run's vector holds the values. @default 1 */
+  scale?: number
 }
 
 /**

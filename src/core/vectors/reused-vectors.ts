@@ -34,6 +34,8 @@ export function reusedVectors(host: ParameterHost): ReusedVectors {
       readMoments: host.readMoments?.bind(host),
       mixMoments: host.mixMoments?.bind(host),
       addMoments: host.addMoments?.bind(host),
+      workSparse: host.workSparse?.bind(host),
+      spans: host.spans,
       ...(host.tryOut && { tryOut: (...change) => host.tryOut!(...change) }),
     },
     release: () => void free.push(...taken.splice(0)),

@@ -17,24 +17,38 @@ function scramble(index: number): number {
   return ((hash ^ (hash >>> 16)) >>> 0) / 2 ** 32
 }
 
-const PROJECTION = Float32Array.from({ length: SAMPLED }, (_, i) => scramble(SAMPLED + i) - 1 / 2)
+/** The weight of each sampled value in its bit of a sketch. */
+export const PROJECTION = Float32Array.from({ length: SAMPLED }, (_, i) => scramble(SAMPLED + i) - 1 / 2)
 
 /** The number of set bits in each byte. */
 const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
 
-/** The number of steps after which a change counts half in `waitedSteps`. */
-const HALF_LIFE = 200
-
 const sumOfSizes = (values: Float32Array): number => values.reduce((sum, value) => sum + Math.abs(value), 0)
 
 export const sketchesLength = ({ matrices }: Range): number => SKETCH_BYTES * matrices.length
+
+/** Returns the indices within the range at which a tensor is sampled, in ascending order. */
+export const sampledPlaces = ({ start, end }: Span): Uint32Array =>
+  Uint32Array.from(PROJECTION, (_, i) => start + ((i + scramble(i)) * (end - start)) / SAMPLED)
+
+/** What a tensor's sample says about its delivery. */
+export interface SampleSums {
+  /** The sum of the squares of the whole change so far. */
+  changed: number
+  /** The product of that change with what counts as delivered. */
+  sent: number
+  /** The sum of the squares of what is still unsent. */
+  owed: number
+  /** The sums of the magnitudes of what the latest update left unsent, and of the change that it added. */
+  owedSize: number
+  freshSize: number
+}
 
 /**
  * Tracks a tensor's change at 1,024 fixed indices, which are the same at all sites. From this sample, `sparse`
  * averaging estimates how alike the sites' changes are, and how much of this site's change has been delivered.
  */
 export class ChangeSample {
-  /** The sampled indices within the range, in ascending order. */
   readonly #places: Uint32Array
   /** The latest change that `onCompared` got. */
   readonly #latest = new Float32Array(SAMPLED)
@@ -46,35 +60,21 @@ export class ChangeSample {
   readonly #sent = new Float32Array(SAMPLED)
   /** The change of the steps since the last update. */
   readonly #fresh = new Float32Array(SAMPLED)
-  /** Decaying sums of the changes' sizes, and of those sizes times the steps for which they were unsent. */
-  #queue = { entered: 0, waited: 0 }
   #sketch: Uint8Array | undefined
 
-  constructor({ start, end }: Span) {
-    this.#places = Uint32Array.from(this.#latest, (_, i) => start + ((i + scramble(i)) * (end - start)) / SAMPLED)
+  constructor(span: Span) {
+    this.#places = sampledPlaces(span)
   }
 
-  get hasChanged(): boolean {
-    return this.#changed.some(Boolean)
-  }
-
-  /**
-   * The delivered share of the change: the projection of all that was sent on the whole change, over the latter's norm.
-   * Undefined while nothing has changed.
-   */
-  get delivered(): number | undefined {
-    const squares = sumOfSquares(this.#changed)
-    return squares > 0 ? Math.min(1, Math.max(0, dotProduct(this.#sent, this.#changed) / squares)) : undefined
-  }
-
-  /** The mean number of steps for which a change has lately waited for an update, by Little's law. */
-  get waitedSteps(): number {
-    return this.#queue.waited / (this.#queue.entered || 1)
-  }
-
-  /** The norm of the unsent change over that of the whole change. */
-  get remainder(): number {
-    return Math.sqrt(sumOfSquares(this.#owed) / (sumOfSquares(this.#changed) || 1))
+  /** @param withSizes whether to compute the sums of magnitudes, which are slow, and else zero */
+  sums(withSizes: boolean): SampleSums {
+    return {
+      changed: sumOfSquares(this.#changed),
+      sent: dotProduct(this.#sent, this.#changed),
+      owed: sumOfSquares(this.#owed),
+      owedSize: withSizes ? sumOfSizes(this.#owed) : 0,
+      freshSize: withSizes ? sumOfSizes(this.#fresh) : 0,
+    }
   }
 
   /** A fingerprint of the latest change's direction: the signs of its random projections (SimHash; Charikar 2002). */
@@ -106,16 +106,6 @@ export class ChangeSample {
   onChange(start: number, change: Float32Array): void {
     this.#gather(start, change, this.#changed, 1)
     this.#gather(start, change, this.#fresh, 0)
-  }
-
-  /** Call it after each update during training, and after `onUnsent`. @param steps the steps since the last one */
-  onPublished(steps: number): void {
-    const [memory, fresh] = [0.5 ** (steps / HALF_LIFE), sumOfSizes(this.#fresh)]
-    const { entered, waited } = this.#queue
-    this.#queue = {
-      entered: memory * entered + fresh,
-      waited: memory * waited + steps * (sumOfSizes(this.#owed) + fresh / 2),
-    }
   }
 
   /**

@@ -7,7 +7,7 @@ import { type Block, edgesOf, type Range } from './ranges.ts'
 // power iteration together: docs/internals/decisions/sparse-updates.md.
 
 /** The number of power iterations on a site's own change, until it has heard from others. */
-const FIRST_ITERATIONS = 2
+export const FIRST_ITERATIONS = 2
 
 const LARGEST_CODE = 127
 
@@ -16,6 +16,70 @@ const matrixBlocks = ({ blocks, matrices }: Range): Block[] => blocks.filter(({ 
 /** Returns the number of bytes of a range's `Update.directions`. */
 export const directionsLength = (range: Range): number =>
   matrixBlocks(range).reduce((sum, block) => sum + edgesOf(block), 0)
+
+/** Returns the values with which a power iteration begins, for a pair of this length. */
+const guessOf = (length: number): Float32Array => Float32Array.from({ length }, (_, i) => Math.sin(i * i + 1))
+
+const sidesOf = (block: Block, pair: Float32Array): Float32Array[] => [
+  pair.subarray(0, block.columns),
+  pair.subarray(block.columns, edgesOf(block)),
+]
+
+/**
+ * Sets a block's pair to the one that the sites agree on.
+ * @param at the offset of the pair in `heard`
+ * @param scratch memory as long as the pair
+ * @returns false if they have proposed none
+ */
+function agree(
+  block: Block,
+  heard: readonly Int8Array[],
+  at: number,
+  pair: Float32Array,
+  scratch: Float32Array,
+): boolean {
+  const sides = sidesOf(block, pair.fill(0))
+  for (const codes of heard) {
+    for (let i = 0; i < pair.length; i++) scratch[i] = codes[at + i]! // `set` converts slowly into shared memory
+    for (const [side, vector] of sidesOf(block, scratch).entries()) addAligned(sides[side]!, vector)
+  }
+  return sides.every(normalize)
+}
+
+/**
+ * Returns the pairs of all of a range's matrices, laid out as in `Update.directions`, for arithmetic on a device.
+ * `guessed` lists the blocks, by their index in the range, whose pairs are only the start of `FIRST_ITERATIONS`.
+ */
+export function startingPairs(range: Range, heard: readonly Int8Array[]): { pairs: Float32Array; guessed: number[] } {
+  const [pairs, blocks, guessed] = [new Float32Array(directionsLength(range)), matrixBlocks(range), [] as number[]]
+  const scratch = new Float32Array(Math.max(0, ...blocks.map(edgesOf)))
+  let [at, guess] = [0, undefined as Float32Array | undefined]
+  for (const block of blocks) {
+    const pair = pairs.subarray(at, at + edgesOf(block))
+    if (!agree(block, heard, at, pair, scratch)) {
+      guess ??= guessOf(scratch.length)
+      pair.set(guess.subarray(0, pair.length))
+      guessed.push(range.blocks.indexOf(block))
+    }
+    at += pair.length
+  }
+  return { pairs, guessed }
+}
+
+/** Turns the normalised pairs of all of a range's matrices into `Update.directions`. */
+export function encodePairs(range: Range, pairs: Float32Array): Int8Array {
+  const codes = new Int8Array(pairs.length)
+  let at = 0
+  for (const block of matrixBlocks(range)) {
+    encodePair(block, pairs.subarray(at), codes.subarray(at))
+    at += edgesOf(block)
+  }
+  return codes
+}
+
+function encodePair(block: Block, pair: Float32Array, codes: Int8Array): void {
+  for (const [side, vector] of sidesOf(block, pair).entries()) encode(vector, codes.subarray(side * block.columns))
+}
 
 /**
  * Separates the component along the leading singular vectors from a block's change, so that it can get a lower outer
@@ -64,18 +128,13 @@ export class Directions {
     const change = values.subarray(0, values.length - (values.length % columns))
     const length = edgesOf(block)
     const [pair, products] = [this.#pair.subarray(0, length), this.#products.subarray(0, length)]
-    const sides = (both: Float32Array): Float32Array[] => [both.subarray(0, columns), both.subarray(columns, length)]
+    const sides = (both: Float32Array): Float32Array[] => sidesOf(block, both)
     const iterate = (from: Float32Array, into: Float32Array): void => {
       multiplyBothSides(change, columns, from, into.subarray(0, length))
       sides(into).forEach(normalize)
     }
-    pair.fill(0)
-    for (const codes of heard) {
-      for (let i = 0; i < length; i++) products[i] = codes[at + i]! // `set` converts slowly into shared memory
-      for (const [side, vector] of sides(products).entries()) addAligned(sides(pair)[side]!, vector)
-    }
-    if (!sides(pair).every(normalize)) {
-      this.#guess ??= this.#pair.map((_, i) => Math.sin(i * i + 1))
+    if (!agree(block, heard, at, pair, products)) {
+      this.#guess ??= guessOf(this.#pair.length)
       pair.set(this.#guess.subarray(0, length))
       for (let i = 0; i < FIRST_ITERATIONS; i++) {
         iterate(pair, products)
@@ -85,7 +144,7 @@ export class Directions {
     multiplyBothSides(change, columns, pair, products)
     if (proposed) {
       iterate(products, this.#next)
-      for (const [side, vector] of sides(this.#next).entries()) encode(vector, proposed.subarray(at + side * columns))
+      encodePair(block, this.#next, proposed.subarray(at))
     }
     // What lies along both vectors must not count twice.
     const [right, alongLeft] = [sides(pair)[0]!, sides(products)[0]!]

@@ -65,10 +65,45 @@ export function checkPlaces(chunk: CodedChunk, simd?: Simd): void {
     throw invalidPlaces(count, n)
 }
 
+/**
+ * Decodes a chunk into the form in which entries cross to a device and back. A *word* has the index in its lower 14
+ * bits, then a bit that says negative, and one for the high magnitude.
+ */
+export function toWords(chunk: CodedChunk, words: Uint16Array, simd?: Simd): void {
+  const [places, { codes }] = [decoded(chunk, simd), chunk]
+  for (let i = 0; i < words.length; i++) {
+    const code = codes[i >> 2]! >> (i & 3)
+    words[i] = places[i]! | ((code & 1) << 14) | ((code & 16) << 11)
+  }
+}
+
+/** The reverse of `toWords`, for a chunk of this length. @param scratch memory for the indices */
+export function fromWords(
+  words: Uint16Array,
+  length: number,
+  scratch: Uint32Array,
+): Pick<CodedChunk, 'places' | 'codes'> {
+  const codes = new Uint8Array(Math.ceil(words.length / 4))
+  for (let i = 0; i < words.length; i++) {
+    const word = words[i]!
+    scratch[i] = word & (CHUNK - 1)
+    codes[i >> 2]! |= (((word >> 14) & 1) | ((word >> 11) & 16)) << (i & 3)
+  }
+  return { places: codePlaces(scratch.subarray(0, words.length), length), codes }
+}
+
+/** Returns the indices of a chunk's entries, which with SIMD are valid until its scratch memory is used again. */
+function decoded(chunk: CodedChunk, simd: Simd | undefined): Uint32Array {
+  if (!simd || chunk.count < FEWEST) return placesOf(chunk)
+  checkPlaces(chunk, simd)
+  return new Uint32Array(simd.scratch.buffer, simd.scratch.byteOffset + AT.places, chunk.count)
+}
+
 /** Adds a chunk to a range of the shared model. A value moves onto the grid when it first changes. */
 export function addExactly(values: Float32Array, chunk: CodedChunk, simd?: Simd): void {
-  if (scatter('addOnGrid', values, chunk, GRID, simd)) return
-  const [places, changes] = entriesOf(chunk)
+  // Outside the arena, a copy of the chunk's values for the SIMD loop takes longer than the plain loop.
+  if (simdFor(0, values) === simd && scatter('addOnGrid', values, chunk, GRID, simd)) return
+  const [places, changes] = entriesOf(chunk, simd)
   const own = values.subarray(chunk.start)
   for (let i = 0; i < places.length; i++) own[places[i]!] = onGrid(own[places[i]!]!) + changes[i]!
 }
@@ -112,13 +147,11 @@ function scatter(
   operand: number,
   simd: Simd | undefined,
 ): boolean {
-  const { count, low, high, codes, start, end } = chunk
+  const { count, start, end } = chunk
   if (!simd || count < FEWEST) return false
   const { scratch, loops } = simd
   const at = scratch.byteOffset
-  checkPlaces(chunk, simd)
-  copyBytes(scratch, AT.code, codes)
-  loops.unpackChanges(at, count, low, high, at + AT.changes)
+  entriesOf(chunk, simd)
   // The loops take pairs, so the last entry is repeated.
   for (const next of [AT.places + 4 * count, AT.changes + 4 * count]) scratch.copyWithin(next, next - 4, next)
   const own = rawBytes(values.subarray(start, end))
@@ -129,16 +162,23 @@ function scatter(
   return true
 }
 
-/** Decodes a chunk into the indices of its entries, and the change at each. */
-function entriesOf(chunk: CodedChunk): [places: Uint32Array, changes: Float32Array] {
+/** Decodes a chunk into the indices of its entries, and the change at each. With SIMD, both lie in its scratch memory. */
+function entriesOf(chunk: CodedChunk, simd?: Simd): [places: Uint32Array, changes: Float32Array] {
   const { count, low, high, codes } = chunk
+  const places = decoded(chunk, simd)
+  if (simd && count >= FEWEST) {
+    const { buffer, byteOffset } = simd.scratch
+    copyBytes(simd.scratch, AT.code, codes)
+    simd.loops.unpackChanges(byteOffset, count, low, high, byteOffset + AT.changes)
+    return [places, new Float32Array(buffer, byteOffset + AT.changes, count)]
+  }
   const levels = Float32Array.of(low, -low, high, -high)
   const changes = new Float32Array(count)
   for (let i = 0; i < count; i++) {
     const code = codes[i >> 2]! >> (i & 3)
     changes[i] = levels[(code & 1) | ((code >> 3) & 2)]!
   }
-  return [placesOf(chunk), changes]
+  return [places, changes]
 }
 
 const placesOf = ({ places, count, start, end }: CodedChunk): Uint32Array => decodePlaces(places, count, end - start)

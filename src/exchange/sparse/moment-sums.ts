@@ -15,7 +15,7 @@ const MEANS = Float32Array.from({ length: 256 }, (_, code) => code && 2 ** ((cod
 export const MOMENT_SHARE = 7 / 8
 
 /** A site's own detail is scaled up by at most this: where its gradients are faint, it says little. */
-const MOST_SCALED = 4
+export const MOST_SCALED = 4
 
 /** The largest ratio, which is finite in float32. Infinity times zero would give NaN. */
 const LARGEST_RATIO = 1e38
@@ -50,14 +50,14 @@ export class MomentSums {
   /** Computes and codes the row and column means of a range's second moments. */
   async measure(range: Range, second: Float32Array): Promise<OwnSums> {
     const means = new Float32Array(sumsLength(range))
-    const codes = new Uint8ClampedArray(means.length)
+    const codes = new Uint8Array(means.length)
     let at = 0
     await inTurns(this.#clock, range.blocks, block => {
       copyVector(means.subarray(at), this.#meansOf(block, second))
-      for (const end = at + edgesOf(block); at < end; at++)
-        codes[at] = CODES.ofOne + CODES.perOctave * Math.log2(means[at]!)
+      codes.set(codeMeans(means.subarray(at, at + edgesOf(block))), at)
+      at += edgesOf(block)
     })
-    return { means, codes: new Uint8Array(codes.buffer) }
+    return { means, codes }
   }
 
   /** Turns a site's second moments into the target for `MOMENT_SHARE`: the swarm's row and column means, with half of its own detail. */
@@ -66,9 +66,8 @@ export class MomentSums {
     await inTurns(this.#clock, range.blocks, block => {
       const start = end
       end += edgesOf(block)
-      const exact = own.means.subarray(start, end)
-      const sites = [own.codes, ...others].map(codes => codes.subarray(start, end))
-      this.#replaceMeans(block, second, exact, swarmMeans(exact, sites))
+      factorsOf(block, start, own, others, { ratios: this.#factors, means: this.#means })
+      this.#replaceMeans(block, second)
     })
   }
 
@@ -86,21 +85,12 @@ export class MomentSums {
     return means
   }
 
-  #replaceMeans({ start, end, columns }: Block, values: Float32Array, own: Float32Array, swarm: Float64Array): void {
+  #replaceMeans({ start, end, columns }: Block, values: Float32Array): void {
     const [ratios, means] = [this.#factors, this.#means]
-    let [ownSum, swarmSum] = [0, 0]
-    for (let i = 0; i < own.length; i++) {
-      ownSum += own[i]!
-      swarmSum += swarm[i]!
-      ratios[i] = Math.min(LARGEST_RATIO, swarm[i]! / (own[i] || 1))
-      means[i] = swarm[i]!
-    }
-    const [ownMean, swarmMean] = [ownSum / own.length || 1, swarmSum / own.length || 1]
     const simd = simdFor(0, values, ratios, means)
     const { fround } = Math
     for (let row = columns, at = start; at < end; row++, at += columns) {
-      const ratio = fround(Math.min(LARGEST_RATIO, (ratios[row]! * ownMean) / swarmMean / 2))
-      const mean = fround(swarm[row]! / swarmMean / 2)
+      const [ratio, mean] = [ratios[row]!, means[row]!]
       const length = Math.min(columns, end - at)
       const whole = simd ? length & ~3 : 0
       simd?.loops.rescaleRow(
@@ -116,6 +106,51 @@ export class MomentSums {
         values[at + i] =
           fround(values[at + i]! * Math.min(MOST_SCALED / 2, fround(ratio * ratios[i]!))) + fround(mean * means[i]!)
     }
+  }
+}
+
+/** Codes means in a byte each. */
+export function codeMeans(means: Float32Array): Uint8Array {
+  const codes = new Uint8ClampedArray(means.length)
+  for (let i = 0; i < codes.length; i++) codes[i] = CODES.ofOne + CODES.perOctave * Math.log2(means[i]!)
+  return new Uint8Array(codes.buffer)
+}
+
+/**
+ * Two numbers for each column and row of a block. A second moment's target is itself times the product of its ratios,
+ * up to half of `MOST_SCALED`, plus the product of its means.
+ */
+type Factors = Record<'ratios' | 'means', Float32Array>
+
+/** Returns the factors of `aimAtSwarm` for all of a range's blocks, for arithmetic on a device. */
+export function swarmFactors(range: Range, own: OwnSums, others: readonly Uint8Array[]): Factors {
+  const [ratios, means] = [new Float32Array(own.means.length), new Float32Array(own.means.length)]
+  let at = 0
+  for (const block of range.blocks) {
+    factorsOf(block, at, own, others, { ratios: ratios.subarray(at), means: means.subarray(at) })
+    at += edgesOf(block)
+  }
+  return { ratios, means }
+}
+
+/** Fills in the factors of the block whose means begin at `start`. */
+function factorsOf(block: Block, start: number, own: OwnSums, others: readonly Uint8Array[], into: Factors): void {
+  const { ratios, means } = into
+  const end = start + edgesOf(block)
+  const exact = own.means.subarray(start, end)
+  const sites = [own.codes, ...others].map(codes => codes.subarray(start, end))
+  const swarm = swarmMeans(exact, sites)
+  let [ownSum, swarmSum] = [0, 0]
+  for (let i = 0; i < exact.length; i++) {
+    ownSum += exact[i]!
+    swarmSum += swarm[i]!
+    ratios[i] = Math.min(LARGEST_RATIO, swarm[i]! / (exact[i] || 1))
+    means[i] = swarm[i]!
+  }
+  const [ownMean, swarmMean] = [ownSum / exact.length || 1, swarmSum / exact.length || 1]
+  for (let row = block.columns; row < exact.length; row++) {
+    ratios[row] = Math.min(LARGEST_RATIO, (ratios[row]! * ownMean) / swarmMean / 2)
+    means[row] = swarm[row]! / swarmMean / 2
   }
 }
 

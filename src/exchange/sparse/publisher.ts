@@ -4,16 +4,10 @@ import type { PeerId } from '../../network/transport.ts'
 import { directionsLength } from './directions.ts'
 import type { Feeds } from './feeds.ts'
 import type { SparseState } from './inbox.ts'
-import { MOMENT_SHARE, MomentSums, type OwnSums, sumsLength } from './moment-sums.ts'
+import { sumsLength } from './moment-sums.ts'
 import { OwnChange } from './own-change.ts'
 import type { Range } from './ranges.ts'
 import type { SparseComponents } from './shared-sum.ts'
-
-/**
- * The limit on ranges under way, each of which needs a buffer: `least`, or more if they hold at most `values` values
- * together.
- */
-const BUFFERS = { least: 3, values: 2 ** 23 }
 
 /**
  * How long a rebase waits for the other sites' updates of the same range: up to `inFlight` intervals between two updates
@@ -32,12 +26,8 @@ const NOTES = { share: 1 / 4, first: 4, steps: 4, long: 2 ** 19, longSteps: 40 }
 /** The pending updates of a range, for each site, beyond which they are applied before the range's turn. */
 const BACKLOG = 2
 
-type Vector = Float32Array<SharedArrayBuffer>
-
-interface Buffers {
-  values: Vector
-  moments?: Vector
-}
+/** The multiple of `BACKLOG` beyond which the shared model takes them without the trainer, which seems to pause. */
+const PAUSED = 2
 
 /**
  * Publishes a site's training under `sparse` averaging, while that training goes on. It takes the ranges of the
@@ -49,15 +39,15 @@ export class Publisher {
   step = 0
   readonly #c: SparseComponents & SparseState & { feeds: Feeds }
   readonly #change: OwnChange
-  readonly #moments: MomentSums
   /** The ranges that are due, with the step at which each became so. */
   readonly #due = new Map<Range, number>()
   /** The task under way for each range that has one. */
   readonly #busy = new Map<Range, Promise<void>>()
   /** The sites that a range's last rebase did not wait for. */
   readonly #late = new Map<Range, PeerId[]>()
-  readonly #free: Buffers[] = []
-  readonly #longest: number
+  /** The tasks that need no range for themselves: rebases on their way to the trainer, and folds while it pauses. */
+  readonly #background = new Set<Promise<void>>()
+  readonly #absorbing = new Set<Range>()
   /**
    * For each range: the step of its last update, that of its last update with notes, and the bytes of updates since
    * then.
@@ -72,9 +62,7 @@ export class Publisher {
 
   constructor(components: SparseComponents & SparseState & { feeds: Feeds }) {
     this.#c = components
-    this.#change = new OwnChange(components)
-    this.#moments = new MomentSums(components.ranges, components.sum.memory.allocate, components.clock)
-    this.#longest = Math.max(...components.ranges.map(({ length }) => length))
+    this.#change = new OwnChange(components, () => this.step)
     this.#history = components.ranges.map(() => ({ step: 0, notesAt: 0, saved: 0 }))
   }
 
@@ -84,7 +72,7 @@ export class Publisher {
   }
 
   get isIdle(): boolean {
-    return this.#due.size + this.#busy.size === 0
+    return this.#due.size + this.#busy.size + this.#background.size === 0
   }
 
   get delivered(): number | undefined {
@@ -133,9 +121,7 @@ export class Publisher {
     this.#begin(range, async () => {
       try {
         const update = await this.#change.extractRest(range, schedule.flushDensity(range))
-        await this.#change.publish({ ...update, sums: new Uint8Array() }, signed =>
-          feeds.onPublished(signed, schedule.spreadMs),
-        )
+        await this.#change.publish(update, signed => feeds.onPublished(signed, schedule.spreadMs))
       } finally {
         this.#isExtracting = false
       }
@@ -151,12 +137,14 @@ export class Publisher {
     for (const range of this.#due.keys()) {
       if (!this.#hasRoom(range) || this.#c.isHeld?.() || feeds.isCongested(schedule.intervalMs)) break
       this.#due.delete(range)
-      this.#begin(range, buffers => this.#publishAndRebase(range, buffers))
+      this.#begin(range, () => this.#publishAndRebase(range))
     }
     const backlog = this.#flushed === undefined ? BACKLOG * (1 + sites().length) : 0
     for (const range of ranges) {
       const isComplete = this.#late.has(range) && this.#unheard(range, this.#late.get(range)!).length === 0
-      if ((isComplete || sum.pending[range.index]!.length > backlog) && this.#hasRoom(range)) this.#follow(range)
+      const { length } = sum.pending[range.index]!
+      if ((isComplete || length > backlog) && this.#hasRoom(range)) this.#follow(range)
+      else if (length > PAUSED * BACKLOG * (1 + sites().length)) this.#absorb(range)
     }
   }
 
@@ -174,7 +162,7 @@ export class Publisher {
     this.#due.clear()
     this.#late.clear()
     this.#hurry.abort('stopping')
-    while (this.#busy.size > 0) await Promise.all(this.#busy.values())
+    while (this.#busy.size + this.#background.size > 0) await Promise.all([...this.#busy.values(), ...this.#background])
   }
 
   /** Forgets the unsent change and the ranges' history. Call it when the trainer has been given other parameters. */
@@ -191,63 +179,75 @@ export class Publisher {
   }
 
   #hasRoom(range: Range): boolean {
-    return !this.#busy.has(range) && this.#busy.size < Math.max(BUFFERS.least, BUFFERS.values / this.#longest)
+    return !this.#busy.has(range) && this.#busy.size < this.#change.work.capacity
   }
 
   #follow(range: Range): void {
-    this.#begin(range, async ({ values }) => {
+    this.#begin(range, async () => {
       // After its last step, the trainer gets the whole model at once.
-      if (this.#flushed === undefined) await this.#change.follow(range, values.subarray(0, range.length))
-      else await this.#c.sum.fold(range)
+      if (this.#flushed === undefined) this.#watch((await this.#change.rebase(range)).moved)
+      else await this.#change.work.absorb(range)
     })
   }
 
-  #begin(range: Range, task: (buffers: Buffers) => Promise<void>): void {
-    const { telemetry, sum } = this.#c
-    this.#late.delete(range)
-    const buffers = this.#free.pop() ?? { values: sum.memory.allocate(this.#longest) }
-    const report = (error: unknown): void => {
-      // A trainer that has failed or diverged says so itself.
-      if (this.#hasWarned || isErrorCode(error, 'TRAINER_FAILED') || isErrorCode(error, 'VALUES_INVALID')) return
-      this.#hasWarned = true
-      warn(telemetry, 'update-failed', error)
-    }
-    const release = (): void => {
-      this.#busy.delete(range)
-      this.#free.push(buffers)
-      sum.changed.notifyAll()
-      this.advance()
-    }
-    this.#busy.set(range, task(buffers).catch(report).then(release))
+  /** Folds a range that waits for the trainer. Other sites' feeds would else stall for as long as a loop pauses. */
+  #absorb(range: Range): void {
+    const { work } = this.#change
+    if (!work.waitsForTrainer || this.#absorbing.has(range)) return
+    this.#absorbing.add(range)
+    this.#watch(work.absorb(range).finally(() => this.#absorbing.delete(range)))
   }
 
-  async #publishAndRebase(range: Range, buffers: Buffers): Promise<void> {
-    const { parameters, feeds, traffic, schedule, influence } = this.#c
-    const values = buffers.values.subarray(0, range.length)
+  #begin(range: Range, task: () => Promise<void>): void {
+    this.#late.delete(range)
+    const release = (): void => {
+      this.#busy.delete(range)
+      this.#change.work.release(range)
+      this.#c.sum.changed.notifyAll()
+      this.advance()
+    }
+    const running = task().catch(error => this.#report(error))
+    this.#busy.set(range, running.then(release))
+  }
+
+  #watch(task: Promise<unknown>): void {
+    const watched = task
+      .catch(error => this.#report(error))
+      .then(() => {
+        this.#background.delete(watched)
+        this.#c.sum.changed.notifyAll()
+      })
+    this.#background.add(watched)
+  }
+
+  #report(error: unknown): void {
+    // A trainer that has failed or diverged says so itself.
+    if (this.#hasWarned || isErrorCode(error, 'TRAINER_FAILED') || isErrorCode(error, 'VALUES_INVALID')) return
+    this.#hasWarned = true
+    warn(this.#c.telemetry, 'update-failed', error)
+  }
+
+  async #publishAndRebase(range: Range): Promise<void> {
+    const { feeds, traffic, schedule, influence, contribution } = this.#c
     const bytes = schedule.nextBytes() * this.#c.sum.store.sparing(this.#c.joining?.() ?? false)
     const hasNotes = this.#areNotesDue(range, bytes)
-    const [{ step }, second] = await Promise.all([
-      parameters.snapshot(range.offset, values),
-      hasNotes ? this.#readMoments(range, buffers) : undefined,
-    ])
+    const withMoments = hasNotes && (contribution?.moments ?? 'none') !== 'none'
+    const { step, hasMoments } = await this.#change.snapshot(range, withMoments)
     const history = this.#history[range.index]!
     const steps = history.step > 0 ? Math.max(1, step - history.step) : Math.max(1, Math.min(step, schedule.period))
     history.step = step
-    const own = second && (await this.#moments.measure(range, second))
-    const sums = own?.codes ?? new Uint8Array()
     const proposes = hasNotes && influence.isAutomatic && !range.isAdapter
-    const left = bytes - sums.length - (proposes ? directionsLength(range) : 0)
+    const left = bytes - (hasMoments ? sumsLength(range) : 0) - (proposes ? directionsLength(range) : 0)
     const density = schedule.density(range, Math.max(bytes / 2, left))
-    const update = await this.#change.extract(range, values, { density, steps, proposes })
-    const number = await this.#change.publish({ ...update, sums }, signed =>
-      feeds.onPublished(signed, schedule.spreadMs),
-    )
+    const update = await this.#change.extract(range, { density, steps, proposes })
+    const number = await this.#change.publish(update, signed => feeds.onPublished(signed, schedule.spreadMs))
     await this.#awaitOthers(range, number)
-    const [rebased] = await Promise.all([
-      this.#change.rebase(range, values),
-      own && this.#mixMoments(range, second, own),
-    ])
-    traffic.latest.staleness = rebased - step
+    const [, { moved }] = await Promise.all([this.#change.mixMoments(range), this.#change.rebase(range)])
+    this.#watch(
+      moved.then(rebased => {
+        traffic.latest.staleness = Math.max(0, rebased - step)
+      }),
+    )
   }
 
   /**
@@ -291,25 +291,5 @@ export class Publisher {
     if (history.saved < cost || Math.abs(this.step - history.notesAt) < gap || this.#hurry.signal.aborted) return false
     Object.assign(history, { notesAt: this.step, saved: 0 })
     return true
-  }
-
-  async #readMoments(range: Range, buffers: Buffers): Promise<Vector | undefined> {
-    const { parameters, contribution, sum } = this.#c
-    if ((contribution?.moments ?? 'none') === 'none' || !parameters.readMoments) return undefined
-    buffers.moments ??= sum.memory.allocate(this.#longest)
-    const second = buffers.moments.subarray(0, range.length)
-    return (await parameters.readMoments(range.offset, { first: second.subarray(0, 0), second })) ? second : undefined
-  }
-
-  async #mixMoments(range: Range, second: Vector, own: OwnSums): Promise<void> {
-    const { sum, sites, parameters } = this.#c
-    const others = sum.notesOf(range, sites()).flatMap(({ sums }) => (sums.length > 0 ? [sums] : []))
-    if (others.length === 0) return
-    await this.#moments.aimAtSwarm(range, second, own, others)
-    await parameters.mixMoments?.(
-      range.offset,
-      { first: second.subarray(0, 0), second },
-      { first: 0, second: MOMENT_SHARE },
-    )
   }
 }

@@ -114,6 +114,13 @@ export function cutSpan({ start, end }: Span, size: number): Span[] {
 
 export const lengthOf = (spans: readonly Span[]): number => spans.reduce((sum, { start, end }) => sum + end - start, 0)
 
+/** Returns the index in `Range.tensors` of the tensor in which a span begins. */
+export const tensorAt = ({ tensors }: Range, { start }: Span): number => tensors.findIndex(({ end }) => start < end)
+
+/** Copies the statistics out of a range's values. */
+export const statisticsOf = ({ statistics }: Range, values: Float32Array): Float32Array =>
+  Float32Array.from(statistics.flatMap(({ start, end }) => [...values.subarray(start, end)]))
+
 export const rowsOf = ({ start, end, columns }: Block): number => Math.ceil((end - start) / columns)
 
 /** Returns the number of a block's columns and rows together. */

@@ -18,9 +18,9 @@ const BASIC = { entries: 2 ** 19, values: 2 ** 22, messages: 8 }
 
 /**
  * The limits on work beyond `BASIC`: the share of the process's processor time and the share of one thread that this
- * thread may use, and the number of messages a second.
+ * thread may use, the number of messages a second, and the share of a trainer's time for arithmetic on its accelerator.
  */
-const EXTRA = { process: 0.2, thread: 0.5, messages: 50 }
+const EXTRA = { process: 0.2, thread: 0.5, messages: 50, accelerator: 0.05 }
 
 /**
  * The effort rises while less than this share of `EXTRA` is used. The margin is there because a shorter period can
@@ -111,6 +111,8 @@ export class Schedule {
   #reviewed: { at: number; step: number; used: ProcessorTime | undefined } | undefined
   /** The most other sites that were present within `ABSENCE_MS`, and when that was last so. */
   #largestSwarm = { sites: 0, at: 0 }
+  /** The milliseconds that the trainer has spent on the arithmetic of `sparse` since the last review. */
+  #trainerMs = { processor: 0, accelerator: 0 }
   /** What held updates back at the last review. */
   #limit: Delivery['limit'] = 'none'
 
@@ -173,6 +175,11 @@ export class Schedule {
     )
     this.#next = (this.#next + taken.length) % ranges.length
     return taken
+  }
+
+  /** Counts time in which the trainer has computed for `sparse`, instead of making steps. */
+  onTrainerWork(ms: number, isOnAccelerator: boolean): void {
+    this.#trainerMs[isOnAccelerator ? 'accelerator' : 'processor'] += ms
   }
 
   /** Sets and returns the size of the next update, in bytes. Call it once for each update. */
@@ -249,6 +256,7 @@ export class Schedule {
     // The effort at which the longest range reaches the highest density. Only effort beyond it shortens the period.
     const forDensity = Math.max(1, (DENSITY.most * this.#longest.length) / BASIC.entries)
     const load = last ? this.#load(at - last.at, last.used, used) : 1
+    this.#trainerMs = { processor: 0, accelerator: 0 }
     if (load > 1) this.#effort /= Math.min(2, load)
     else if (load < RISES_BELOW) this.#effort *= Math.min(2, 1 / Math.sqrt(load))
     this.#effort = this.#awaitsSite(at) ? 1 : Math.max(1, Math.min(forDensity * basicPeriod, this.#effort))
@@ -277,7 +285,9 @@ export class Schedule {
     const messages = (1000 * ranges.length * sites().length) / (this.period * this.stepMs) / EXTRA.messages
     if (!before || !after) return messages
     const allowed = Math.min(EXTRA.thread * ms, EXTRA.process * (after.process - before.process))
-    return Math.max(messages, (after.thread - before.thread) / Math.max(1, allowed))
+    const { processor, accelerator } = this.#trainerMs
+    const used = after.thread - before.thread + processor
+    return Math.max(messages, used / Math.max(1, allowed), accelerator / (EXTRA.accelerator * ms))
   }
 
   /**

@@ -20,7 +20,29 @@ const OVERRUN = 1.15
 const QUOTA_POWER = 3 / 4
 
 /** The inverse of the golden ratio. Its multiples spread evenly over [0, 1), and cost less than random numbers. */
-const GOLDEN = (Math.sqrt(5) - 1) / 2
+export const GOLDEN: number = (Math.sqrt(5) - 1) / 2
+
+/** The least magnitude that is picked. A smaller one would be rounded to zero. */
+export const LEAST_SELECTED: number = GRID / 2
+
+/** How a tensor's entries are picked: at `most` so many that reach the `rank`-th largest of `sampled` values. */
+interface Quota {
+  most: number
+  sampled: number
+  rank: number
+}
+
+/** Shares the entries of an update among a range's tensors. @param density the share of the values to pick */
+export function quotasOf(range: Range, density: number): Quota[] {
+  const lengths = range.tensors.map(({ start, end }) => end - start)
+  const claims = lengths.reduce((sum, length) => sum + length ** QUOTA_POWER, 0)
+  return lengths.map(length => {
+    const quota = Math.min(length, (density * range.length * length ** QUOTA_POWER) / claims)
+    const share = quota / length
+    const sampled = Math.min(length, SAMPLE.most, Math.ceil(SAMPLE.hits / share))
+    return { most: Math.ceil(OVERRUN * quota), sampled, rank: Math.ceil(share * sampled) }
+  })
+}
 
 interface SelectorComponents {
   allocate(length: number): Float32Array
@@ -53,16 +75,15 @@ export class Selector {
    * @returns the coded chunks, and the norm of the picked values
    */
   async select(range: Range, values: Float32Array, density: number): Promise<{ chunks: CodedChunk[]; norm: number }> {
-    const tensors = new Map(range.tensors.map(({ start, end }) => [start, end - start]))
-    const claims = tensors.values().reduce((sum, length) => sum + length ** QUOTA_POWER, 0)
+    const quotas = quotasOf(range, density)
+    const tensors = new Map(range.tensors.map(({ start, end }, i) => [start, { end, quota: quotas[i]! }]))
     const chunks: CodedChunk[] = []
     let [threshold, left, squares] = [0, 0, 0]
     await inTurns(this.#c.clock, range.chunks, ({ start, end }) => {
-      const length = tensors.get(start)
-      if (length) {
-        const quota = Math.min(length, (density * range.length * length ** QUOTA_POWER) / claims)
-        threshold = Math.max(GRID / 2, this.#threshold(values.subarray(start, start + length), quota / length))
-        left = Math.ceil(OVERRUN * quota)
+      const tensor = tensors.get(start)
+      if (tensor) {
+        threshold = Math.max(LEAST_SELECTED, this.#threshold(values.subarray(start, tensor.end), tensor.quota))
+        left = tensor.quota.most
       }
       const count = Math.min(left, selectAbove(values.subarray(start, end), threshold, this.#places, this.#values))
       left -= count
@@ -74,15 +95,14 @@ export class Selector {
     return { chunks, norm: Math.sqrt(squares) }
   }
 
-  /** Estimates the magnitude that the share `density` of the values reach. */
-  #threshold(values: Float32Array, density: number): number {
-    const size = Math.min(values.length, SAMPLE.most, Math.ceil(SAMPLE.hits / density))
+  /** Estimates the magnitude that a tensor's quota of values reach. */
+  #threshold(values: Float32Array, { sampled: size, rank }: Quota): number {
     const stride = values.length / size
     const sample = this.#values.subarray(0, size)
     // Equal strides could hit the same column of every row.
     for (let i = 0, phase = this.#c.random.next(); i < size; i++, phase += GOLDEN)
       sample[i] = values[Math.floor(i * stride) + Math.floor((phase - Math.floor(phase)) * Math.floor(stride))]!
-    const largest = this.#places.subarray(0, Math.ceil(density * size))
+    const largest = this.#places.subarray(0, rank)
     topK(sample, largest)
     return largest.reduce((least, at) => Math.min(least, Math.abs(sample[at]!)), Infinity)
   }
@@ -96,8 +116,13 @@ function quantize(picked: Float32Array, count: number): Pick<CodedChunk, 'low' |
   if (count === 0) return { low: 0, high: 0, codes }
   const sum = splitMagnitudes(picked, 0, codes)
   const upper = splitMagnitudes(picked, Math.fround(sum / count), codes)
+  return { ...levelsOf(sum, upper, codes, count), codes }
+}
+
+/** Returns a chunk's two magnitudes, from the sum of all of its entries' magnitudes and that of the high ones. */
+export function levelsOf(sum: number, upper: number, codes: Uint8Array, count: number): { low: number; high: number } {
   const highs = countHigh(codes, count)
-  return { low: Math.max(0, sum - upper) / Math.max(1, count - highs), high: upper / Math.max(1, highs), codes }
+  return { low: Math.max(0, sum - upper) / Math.max(1, count - highs), high: upper / Math.max(1, highs) }
 }
 
 /** Collects the values of at least this magnitude, and their indices. @returns their number */

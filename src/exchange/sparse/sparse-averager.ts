@@ -2,6 +2,7 @@ import { discard } from '../../core/debug-log.ts'
 import { usage } from '../../core/errors.ts'
 import { type Delivery, LONGEST_FLUSH_MS } from '../../core/events/delivery.ts'
 import { LOGS, type LogCounts, updatesIn } from '../../core/events/log-counts.ts'
+import { abortable } from '../../core/time/deadline.ts'
 import type { LongSource, LongVector, RangeHash } from '../../core/vectors/long-vector.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
@@ -201,7 +202,8 @@ export class SparseAverager implements Averager, SharedModel {
   async stop(signal: AbortSignal): Promise<void> {
     this.#running?.abort('stopped')
     this.#running = undefined
-    await this.#publisher.idle()
+    // An update may wait for the end of a step, which a user's loop need never reach.
+    await abortable(this.#publisher.idle(), signal).catch(discard('waiting for the updates under way'))
     await this.#await(() => this.#feeds.isDrained, MS.leave, signal)
     this.#feeds.follow([])
   }

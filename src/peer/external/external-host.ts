@@ -21,9 +21,11 @@ import {
   type GradientReducer,
   type MomentShares,
   type Moments,
+  type SparseCall,
   type Stamp,
   type SumInit,
   sharedFloats,
+  type TrainerSpan,
 } from '../../core/vectors/parameters.ts'
 import { addScaled, allFinite, roughSumOfSquares } from '../../core/vectors/vector.ts'
 import { bareState } from '../../run/checkpoint/model-state.ts'
@@ -33,7 +35,6 @@ import type { LoopNews, LoopNotes, Reading } from '../member/vitals.ts'
 import { CommonStatistics } from './common-statistics.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import { LoopRests } from './loop-rests.ts'
-import type { Span } from './match-tensors.ts'
 import type { MemoryNeed } from './memory-need.ts'
 import { roundingOf } from './rounding.ts'
 
@@ -86,6 +87,8 @@ export class ExternalHost implements PeerTrainer {
   readonly evaluate?: (signal?: AbortSignal) => Promise<Evaluation>
   readonly round: PeerTrainer['round']
   readonly addMoments: PeerTrainer['addMoments']
+  readonly workSparse: PeerTrainer['workSparse']
+  readonly spans: readonly TrainerSpan[]
   readonly siteState: PeerTrainer['siteState']
   /** What the loop measured in its latest step. */
   readings: readonly Reading[] = []
@@ -109,6 +112,8 @@ export class ExternalHost implements PeerTrainer {
   /** The gradient in the order of the run's vector, in runs that average gradients. */
   readonly #gradient: Float32Array<SharedArrayBuffer> | undefined
   readonly #turns = new Semaphore(1)
+  /** Resolves when the loop has done all calls of `workSparse`. No other model may be written before that. */
+  #sparseWork: Promise<unknown> | undefined
   /** Runs evaluations one at a time, since a validation must not see the parameters that `score` has put in. */
   readonly #evaluations = new Semaphore(1)
   readonly #rests = new LoopRests()
@@ -124,7 +129,7 @@ export class ExternalHost implements PeerTrainer {
 
   constructor(
     { trainer, clock, scratch, need, averagesGradients, averaging, checkpointEvery }: HostComponents,
-    { layout, spans }: { layout: ParameterLayout; spans: readonly Span[] },
+    { layout, spans }: { layout: ParameterLayout; spans: readonly TrainerSpan[] },
   ) {
     this.layout = layout
     this.round = roundingOf(trainer, spans)
@@ -132,6 +137,8 @@ export class ExternalHost implements PeerTrainer {
     this.siteState = trainer.siteState
     this.#clock = clock
     this.#spans = new SpanMap(spans)
+    this.spans = spans
+    if (trainer.queueSparse) this.workSparse = call => this.#workSparse(call)
     this.scratch = scratch
     this.#need = need
     this.#checkpointEvery = checkpointEvery
@@ -160,7 +167,10 @@ export class ExternalHost implements PeerTrainer {
         if (this.#loop !== 'new') this.#loop = 'replaced'
         if (offset === 0 && this.#diverged.signal.reason?.details.cause === 'reload') this.#note({ hasReloaded: true })
         this.statistics?.overlap(offset, values, (part, common) => common.set(part))
-        return this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part)))
+        return this.#turns.run(async () => {
+          if (this.#sparseWork) await this.#sparseWork
+          await this.#spans.write(offset, values, (own, part) => trainer.write(own, part))
+        })
       },
     }
     const { backend = 'external', plan } = trainer
@@ -300,6 +310,7 @@ export class ExternalHost implements PeerTrainer {
     signal: AbortSignal,
   ): Promise<Evaluation | undefined> {
     const score = async (): Promise<Evaluation | undefined> => {
+      if (this.#sparseWork) await abortable(this.#sparseWork, signal)
       const evaluation = this.evaluate && (await this.#evaluateAt(parameters, captures, signal))
       if (whileHeld) await abortable(whileHeld(), signal)
       return evaluation
@@ -373,6 +384,18 @@ export class ExternalHost implements PeerTrainer {
       await this.#spans.write(offset, delta, (own, part) => this.#trainer.add(own, part, scale))
       return { step: Math.min(latest, this.paged.step) }
     })
+  }
+
+  async #workSparse(call: SparseCall): Promise<SparseCall> {
+    const { answer } = await this.#turns.run(async () => {
+      const queued = await this.#trainer.queueSparse!(call)
+      this.#sparseWork = Promise.allSettled([this.#sparseWork, queued.answer]).then(() => {})
+      return queued
+    })
+    const answered = await answer
+    // The loop may have computed with weights that it has loaded from elsewhere. It has said so by now.
+    this.#diverged.signal.throwIfAborted()
+    return answered
   }
 
   async readMoments(offset: number, into: Moments): Promise<boolean> {

@@ -1,6 +1,6 @@
 import type { SiteState, StepReport } from '../../compute/trainer/trainer.ts'
 import type { StepScaling } from '../../core/model/step-scaling.ts'
-import type { Moments, SumInit } from '../../core/vectors/parameters.ts'
+import type { Moments, SparseCall, SumInit } from '../../core/vectors/parameters.ts'
 import type { LoopNews, LoopNotes, Reading } from '../member/vitals.ts'
 
 export interface ExternalTensor {
@@ -153,6 +153,11 @@ export interface ExternalTrainer extends ExternalModel {
    * `gradientNorm`.
    */
   scaleSteps?: ((scaling: StepScaling) => void) | undefined
+  /**
+   * Takes a call for the arithmetic of `sparse`, which the PyTorch client does on its device at the end of the step.
+   * Resolves when the next one may come. @default the peer computes, with `read` and `add`
+   */
+  queueSparse?: ((call: SparseCall) => Promise<{ answer: Promise<SparseCall> }>) | undefined
   read(offset: number, into: Float32Array): void | Promise<void>
   add(offset: number, delta: Float32Array, scale: number): void | Promise<void>
   write(offset: number, values: Float32Array): void | Promise<void>

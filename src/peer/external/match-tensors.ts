@@ -1,16 +1,8 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
+import type { TrainerSpan } from '../../core/vectors/parameters.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { ExternalModel } from './external-trainer.ts'
-
-/** Values that are adjacent both in the run's vector, from `offset`, and in the trainer's, from `own`. */
-export interface Span {
-  offset: number
-  own: number
-  length: number
-  /** The factor by which the run's vector holds the values. @default 1 */
-  scale?: number
-}
 
 /** The relative difference up to which two samples agree. Rounding to bfloat16 changes a value by up to 0.4%. */
 const TOLERANCE = 0.01
@@ -30,14 +22,14 @@ export function withAdapterNames({ tensors, constants = {}, settings = {} }: Ext
  * Finds the run's tensors by name in a trainer, which may have them in another order.
  * @throws MurmurError `MODEL_MISMATCH` with the first tensor that differs
  */
-export function matchTensors(run: ParameterLayout, { tensors }: ExternalModel): Span[] {
+export function matchTensors(run: ParameterLayout, { tensors }: ExternalModel): TrainerSpan[] {
   const unmatched = new Map<string, { shape: readonly number[]; own: number }>()
   let end = 0
   for (const { name, shape } of tensors) {
     unmatched.set(name, { shape, own: end })
     end += elements(shape)
   }
-  const spans: Span[] = []
+  const spans: TrainerSpan[] = []
   for (const { name, shape, offset, length, scale } of run.tensors) {
     const found = unmatched.get(name)
     if (!found)

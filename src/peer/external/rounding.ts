@@ -1,8 +1,7 @@
 import { simdFor } from '../../core/vectors/arena.ts'
-import type { ParameterHost } from '../../core/vectors/parameters.ts'
+import type { ParameterHost, TrainerSpan } from '../../core/vectors/parameters.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { ExternalModel } from './external-trainer.ts'
-import type { Span } from './match-tensors.ts'
 
 /** Functions that round in place to each 16-bit type: to the nearest value and ties to even, as PyTorch does. */
 const ROUND = {
@@ -24,7 +23,7 @@ const ROUND = {
  */
 export function roundingOf(
   { tensors, rounded = {} }: ExternalModel & { rounded?: Readonly<Record<string, keyof typeof ROUND>> | undefined },
-  spans: readonly Span[],
+  spans: readonly TrainerSpan[],
 ): ParameterHost['round'] {
   let next = 0
   const ranges = tensors.flatMap(({ name, shape }) => {

@@ -1,4 +1,4 @@
-import type { Span } from './match-tensors.ts'
+import type { TrainerSpan } from '../../core/vectors/parameters.ts'
 
 type Visit = (own: number, values: Float32Array) => void | Promise<void>
 
@@ -13,14 +13,14 @@ const LARGEST_FLOAT = 3.4e38
 interface Batch {
   own: number
   length: number
-  spans: Span[]
+  spans: TrainerSpan[]
 }
 
 /** Moves ranges of the run's vector to and from a trainer's, which may have another order, and has neither padding nor scales. */
 export class SpanMap {
-  readonly #spans: readonly Span[]
+  readonly #spans: readonly TrainerSpan[]
 
-  constructor(spans: readonly Span[]) {
+  constructor(spans: readonly TrainerSpan[]) {
     this.#spans = spans
   }
 

@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import type { ReportEvent, RunResult } from '../../core/events/telemetry.ts'
 import type { GradientNorms, StepScaling } from '../../core/model/step-scaling.ts'
-import type { Moments } from '../../core/vectors/parameters.ts'
+import type { Moments, SparseCall } from '../../core/vectors/parameters.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import { classesSchema, fingerprintSchema, type LoopNews, readingsSchema } from '../../peer/member/vitals.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -42,6 +42,7 @@ const trainerSchema = tensorListSchema.omit({ baseSettings: true }).extend({
     .optional(),
   rounded: z.record(z.string(), z.enum(['bfloat16', 'float16'])).optional(),
   gradients: z.boolean().optional(),
+  sparse: z.boolean().optional(),
   keepsState: z.boolean().optional(),
   evaluates: z.boolean().default(false),
   progress: z.object({ step: count, tokens: count }).optional(),
@@ -79,6 +80,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     count: count.optional(),
     metrics: z.record(z.string(), z.number()).optional(),
   }),
+  z.object({ type: z.literal('sparse'), call: count, fields: z.record(z.string(), z.unknown()) }),
   z.object({ type: z.literal('gradient'), id: count, name: sumName.optional() }),
   z.object({ type: z.literal('discard'), cause: z.enum(['nan', 'reload']), model: count }),
   z.object({ type: z.literal('fingerprint'), fingerprint: fingerprintSchema }),
@@ -105,6 +107,7 @@ export type PeerRequest =
   | { type: 'add-moment'; moment: keyof Moments; offset: number; kept: number; cover: number }
   | { type: 'read-gradient'; offset: number; length: number }
   | { type: 'write-gradient'; offset: number }
+  | { type: 'sparse'; call: number; fields: SparseCall['fields'] }
   | { type: 'evaluate' | 'rest' | 'ping' }
   | { type: 'checkpoint'; step: number }
   | { type: 'save-state' | 'load-state'; folder: string }

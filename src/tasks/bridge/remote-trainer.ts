@@ -4,7 +4,7 @@ import { discard } from '../../core/debug-log.ts'
 import type { Frames } from '../../core/frames/frames.ts'
 import { normsForSgd, type StepScaling } from '../../core/model/step-scaling.ts'
 import { abortable } from '../../core/time/deadline.ts'
-import type { Moments, SumName, SumOutcome } from '../../core/vectors/parameters.ts'
+import type { Moments, SparseCall, SumName, SumOutcome } from '../../core/vectors/parameters.ts'
 import type {
   ExternalEvaluation,
   ExternalStep,
@@ -38,8 +38,8 @@ interface Running extends Steps {
 
 /**
  * The peer's proxy for the training loop of the program that started this process, such as a PyTorch script. It turns
- * calls into the messages of docs/reference/external-trainers.md. `evaluate` and `siteState` exist only if the
- * program has announced them.
+ * calls into the messages of docs/reference/external-trainers.md. `evaluate`, `siteState` and `queueSparse` exist
+ * only if the program has announced them.
  */
 export class RemoteTrainer implements ExternalTrainer {
   readonly tensors: ExternalTrainer['tensors']
@@ -61,6 +61,7 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly rounded: AnnouncedTrainer['rounded']
   readonly gradients: ExternalTrainer['gradients']
   readonly siteState: ExternalTrainer['siteState']
+  readonly queueSparse: ExternalTrainer['queueSparse']
   readonly evaluatesFirst = true
   readonly stepsWhenReady = true
   /** Called when the program withdraws its site for good. */
@@ -70,6 +71,8 @@ export class RemoteTrainer implements ExternalTrainer {
   /** Fires when the loop has ended without the final mean, and so answers nothing that waits for the end of a step. */
   readonly #stopped = new AbortController()
   readonly #awaited = new Map<number, { into: Payloads['into']; resolve(reply: ExternalEvaluation): void }>()
+  /** Resolves each call of `queueSparse` that the loop has not answered yet. */
+  readonly #sparseCalls = new Map<number, (answer: SparseCall) => void>()
   #peer: LoopListener | undefined
   /** Everything that the loop has noted about itself. Notes may come before the peer has opened the run. */
   readonly #notes: LoopNotes = {}
@@ -116,6 +119,7 @@ export class RemoteTrainer implements ExternalTrainer {
         load: async folder => void ask({ type: 'load-state', folder }),
       }
     }
+    if (announced.sparse) this.queueSparse = call => this.#queueSparse(call)
     if (announced.evaluates) this.evaluate = (signal = this.lost) => abortable(this.#ask({ type: 'evaluate' }), signal)
     this.#listen(onStop).catch((error: unknown) => this.#lost.abort(error))
   }
@@ -170,6 +174,14 @@ export class RemoteTrainer implements ExternalTrainer {
 
   onMoments(momentSteps: number): void {
     this.#replace({ momentSteps })
+  }
+
+  /** The reply only frees the shared memory. The answer is a message of its own, since it waits for the step's end. */
+  async #queueSparse({ fields, bytes }: SparseCall): Promise<{ answer: Promise<SparseCall> }> {
+    const call = this.#nextId++
+    const answer = new Promise<SparseCall>(resolve => this.#sparseCalls.set(call, resolve))
+    await this.#ask({ type: 'sparse', call, fields }, { sent: bytes })
+    return { answer: abortable(answer, this.lost) }
   }
 
   onFixed(data: Record<string, string>): void {
@@ -315,7 +327,12 @@ export class RemoteTrainer implements ExternalTrainer {
 
   async #listen(onStop: () => void): Promise<never> {
     for (;;) {
+      let answered: Uint8Array | undefined
       const message = await this.#frames.receive(clientMessageSchema, (message, bytes) => {
+        if (message.type === 'sparse' && this.#sparseCalls.has(message.call)) {
+          answered = Buffer.allocUnsafeSlow(bytes)
+          return [answered]
+        }
         const into = message.type === 'reply' && this.#awaited.get(message.id)?.into
         return into ? [typeof into === 'function' ? into(bytes) : into] : []
       })
@@ -323,6 +340,10 @@ export class RemoteTrainer implements ExternalTrainer {
         case 'reply':
           this.#awaited.get(message.id)?.resolve(message)
           this.#awaited.delete(message.id)
+          break
+        case 'sparse':
+          this.#sparseCalls.get(message.call)?.({ fields: message.fields, bytes: answered! })
+          this.#sparseCalls.delete(message.call)
           break
         case 'step':
           this.#made = message.step

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from .._base.errors import ANSWER_NEEDED, MODEL_MISMATCH, VALUES_INVALID, MurmurError, SiteMissing, warn
+from .._tensors.sparse.work import Calls, Changed
 from .peer_process import Peer
 from .requests import Requests
 
@@ -14,6 +15,8 @@ LONGEST_RETRY_SECONDS = 60.0
 # a new process would fare no better, and the site would train alone.
 FINAL_EXIT_CODES = MODEL_MISMATCH, 16, 17, 28, ANSWER_NEEDED, VALUES_INVALID
 TIMED_OUT = 51
+# How long calls of `sparse` gather after a step, where each batch of them waits for the device.
+GATHERING_SECONDS = 0.2
 
 
 class Session:
@@ -36,6 +39,7 @@ class Session:
         self._retry_seconds = FIRST_RETRY_SECONDS
         self._retry_at = 0.0
         self._awaited: int | None = None  # a reported step at a barrier
+        self._reported_at = 0.0
         self._offered = 0  # counts gradients
         self._declared: dict[str, dict[str, Any]] = {}
         # Ids of the model that the loop holds, and of the one that it waits for. Each process counts from 0.
@@ -132,12 +136,33 @@ class Session:
         self._supervise()
         self.step += 1
         self._tokens += tokens
+        self._reported_at = time.monotonic()
         until = self.peer.until if self.peer else None
         is_barrier = until is not None and self.step >= until
         self._awaited = self.step if is_barrier else None
-        self._parameters.renew_copies(everything=is_barrier)
+        if self._requests.sparse.is_open and self._requests.copies.exist:
+            self._requests.copies.outdate()
+        else:
+            self._parameters.renew_copies(everything=is_barrier)
         if self.peer and until is not None:
             self.peer.send({"type": "step", "step": self.step, "model": self._model, "tokens": tokens, **measurements})
+
+    def take_sparse(self, *, is_resting: bool) -> Calls | None:
+        """A step's calls follow its report at once, so a loop that rests anyway does them with the earlier ones."""
+        gathers = (
+            is_resting and self._requests.copies.exist and time.monotonic() < self._reported_at + GATHERING_SECONDS
+        )
+        return None if gathers else self._requests.sparse.take()
+
+    def work_sparse(self, calls: Calls, *, moves: bool) -> Changed:
+        """Training outlasts a failure: the peer is restarted, and then computes by itself."""
+        self._requests.copies.outdate()
+        try:
+            return self._requests.sparse.run(calls, moves=moves)
+        except Exception as error:
+            if self.peer and not self._requests.is_leaving:
+                self.peer.fail(f"the arithmetic of sparse averaging failed on the model's device: {error!r}")
+            return Changed(list(range(len(self._parameters.pieces))), [])
 
     def may_continue(self) -> bool:
         """False while a synchronous algorithm averages, slower sites catch up, or the model is being replaced."""
@@ -171,6 +196,11 @@ class Session:
             warn("The peer is not running, so the model keeps its own parameters instead of the final mean")
 
     def has_left(self) -> bool:
+        # A loop that is leaving takes no more turns, but its last change can still be published.
+        if self._requests.is_leaving:
+            if calls := self._requests.sparse.take():
+                self.work_sparse(calls, moves=False)
+            self._requests.copies.serve()
         if self.peer and self.peer.has_ended():
             latest, end = self.peer.latest, self.close()
             self.known |= {kind: latest[kind] for kind in ("result", "report") if kind in latest}
@@ -188,7 +218,10 @@ class Session:
 
     def close(self) -> MurmurError | None:
         peer, self.peer = self.peer, None
-        return peer.close() if peer else None
+        self._requests.copies.release()
+        end = peer.close() if peer else None
+        self._requests.sparse.close()
+        return end
 
     def _is_held(self) -> bool:
         if self.peer is None:

@@ -8,8 +8,9 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
 from typing import Any
@@ -20,12 +21,15 @@ from .._base.errors import MurmurError, peer_error
 from .._base.frames import NOTHING, Frame, Frames
 from .._base.node import murmur_command
 from .._base.shared_memory import SharedMemory
+from .._tensors.sparse.crossing import Answer
 from .requests import KINDS, STATE_KINDS, Request, Requests, StateRequest
 
 PROTOCOL_VERSION = 2
 MOST_SHARED = 2**23
 # A live peer sends its status twice a second. This also bounds the queue of unsent steps.
 SILENCE_SECONDS = 120.0
+
+_Outgoing = tuple[Mapping[str, object], memoryview, Frame | None]
 
 if sys.platform == "win32":
     import msvcrt
@@ -76,8 +80,8 @@ class Peer:
         self.evaluations: deque[int] = deque()
         self.news = threading.Event()
         self._requests = requests
-        self._outbox: SimpleQueue[tuple[Mapping[str, object], memoryview, Frame | None] | None] = SimpleQueue()
-        self._in_order: SimpleQueue[Mapping[str, object] | None] = SimpleQueue()
+        self._outbox: SimpleQueue[_Outgoing | None] = SimpleQueue()
+        self._in_order: SimpleQueue[Mapping[str, object] | Callable[[], _Outgoing] | None] = SimpleQueue()
         self._heard = time.monotonic()
         self._cause = ""
         self._socket, theirs = _connected_pair()
@@ -122,7 +126,7 @@ class Peer:
         if time.monotonic() - self._heard > SILENCE_SECONDS:
             self.news.clear()
             if not self.news.wait(2):  # it may have been this process that was suspended
-                self._fail("it stopped answering")
+                self.fail("it stopped answering")
         return self.process.poll() is not None
 
     def close(self) -> MurmurError:
@@ -137,7 +141,7 @@ class Peer:
         self._memory.close()
         return peer_error(self._cause or (f"killed by signal {-code}" if code < 0 else f"exit code {code}"), code)
 
-    def _fail(self, cause: str) -> None:
+    def fail(self, cause: str) -> None:
         self._cause = self._cause or cause
         self.process.kill()
         self.process.wait()
@@ -151,7 +155,7 @@ class Peer:
         except (EOFError, ConnectionError):
             self.news.set()
         except Exception as error:  # the child would wait for its reply for ever
-            self._fail(f"the model could not be read or changed: {error!r}")
+            self.fail(f"the model could not be read or changed: {error!r}")
 
     def _handle(self, frame: Frame) -> None:
         message = frame.message
@@ -171,10 +175,22 @@ class Peer:
                 self._requests.states.append((request, lambda: self.send({"type": "reply", "id": message["id"]})))
             case "ping":
                 self.send({"type": "reply", "id": message["id"]})
+            case "sparse" if self._requests:
+                self._requests.sparse.submit(message["fields"], frame.payload, partial(self._answer, message["call"]))
+                self.reply(frame)
             case "evaluate":
                 self.evaluations.append(message["id"])
             case other:
                 self.latest[other] = message
+
+    def _answer(self, call: int, answer: Callable[[], Answer]) -> None:
+        """It must not overtake a `discard`, which says that the call has seen weights that are not for sharing."""
+
+        def message() -> _Outgoing:
+            fields, payload = answer()
+            return {"type": "sparse", "call": call, "fields": fields}, payload, None
+
+        self._in_order.put(message)
 
     def _read_into(self, rest: memoryview) -> int:
         # One call for all of it: after each, this thread has to win the GIL back from the loop.
@@ -183,10 +199,13 @@ class Peer:
     def _complete(self) -> None:
         try:
             while message := self._in_order.get():
+                if callable(message):
+                    self._outbox.put(message())
+                    continue
                 fields = {key: value() if callable(value) else value for key, value in message.items()}
                 self._outbox.put((fields, NOTHING, None))
         except Exception as error:  # The child would wait for this message for ever.
-            self._fail(f"a step could not be measured: {error!r}")
+            self.fail(f"a step could not be measured: {error!r}")
 
     def _transmit(self) -> None:
         with suppress(OSError):  # the loop notices that the child has ended

@@ -19,7 +19,9 @@ from .._tensors.gradients import Gradients
 from .._tensors.moments import Floor, Moments
 from .._tensors.parameters import Parameters
 from .._tensors.sharding import own_rank
+from .._tensors.sparse.work import SparseWork
 from .._tensors.transfer import Floats
+from .lazy_copies import LazyCopies
 
 KINDS = ("read", "add", "write", "read-moment", "mix-moment", "add-moment", "read-gradient", "write-gradient")
 STATE_KINDS = ("save-state", "load-state", "checkpoint", "rest")
@@ -60,11 +62,19 @@ class Requests:
         self.parameters, self._moments, self._gradients = parameters, moments, gradients
         self.states: deque[tuple[StateRequest, Callable[[], None]]] = deque()
         """With their replies. They wait for the loop's thread, and may outlast the peer."""
+        self.sparse = SparseWork(parameters, moments.with_host_biases)
+        """Its calls wait for the loop's thread too."""
+        self.copies = LazyCopies(parameters)
         self.is_leaving = False
         self._group: Any = None
         self._thread: threading.Thread | None = None
         self._leaving = threading.Event()
         self._lock = threading.Lock()
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether the leader holds all parameters and moments, as the arithmetic of `sparse` needs."""
+        return not any(self._moments.ranks) and not any(piece.is_shard for piece in self.parameters.pieces)
 
     def connect(self) -> None:
         """All ranks call this together."""
@@ -81,6 +91,7 @@ class Requests:
     def answer(self, request: Request, values: Floats) -> Floats | None:
         """For the leader. Returns what was read, in `values` if those have its length."""
         if request.kind == "read":
+            self.copies.wait()
             return self._reloads.when_restored(lambda: self._answer_all(request, values))
         return self._answer_all(request, values)
 
@@ -114,6 +125,7 @@ class Requests:
             with suppress(ValueError, AssertionError):  # the script has destroyed all groups
                 dist.destroy_process_group(self._group)
             self._group = None
+        self.sparse.close()
         self.parameters.close()
         self._moments.close()
 

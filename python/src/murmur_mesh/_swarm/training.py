@@ -90,6 +90,7 @@ class Training:
         trainer |= {"rounded": self.parameters.rounded(), "fixed": self.state.describe() if self.site.is_leader else {}}
         if self.frozen.unsaved:
             trainer |= self.frozen.unsaved.describe() | {"baseConfig": base_config(self.model)}
+        trainer["sparse"] = self.requests.is_whole
         trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)
         return trainer
 

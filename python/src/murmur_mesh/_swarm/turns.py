@@ -12,6 +12,7 @@ from .._bridge.requests import StateRequest
 from .._loop.evaluation import reply_of
 from .._loop.termination import Preemption
 from .._tensors.moments import Key
+from .._tensors.sparse.work import Changed
 from .training import Training
 
 Condition = Callable[[Session], bool]
@@ -120,10 +121,19 @@ class Turns:
         if model:  # the optimizer follows it only at the end of this turn
             states = list(takewhile(lambda request: request.kind != "checkpoint", states))
         is_last = is_last and len(states) == len(self._state_requests())
-        changed, mixed = self._training.parameters.commit(), self._training.moments.commit()
+        changed, mixed = self._commit(session, is_resting=not is_last)
         # A copy: news between two turns must not send the leader into a collective that the other ranks skip.
         known = dict(session.known)
         return _Turn(is_last, evaluation, states, changed, mixed, model, session.step, known, session.order)
+
+    def _commit(self, session: Session, *, is_resting: bool) -> Changed:
+        training = self._training
+        # The calls are taken first, so that the commit has all that the peer sent ahead of them.
+        calls = None if training.reloads.swaps else session.take_sparse(is_resting=is_resting)
+        pieces, moments = training.parameters.commit(), training.moments.commit()
+        moved = session.work_sparse(calls, moves=True) if calls else Changed([], [])
+        training.requests.copies.serve()
+        return Changed(sorted({*pieces, *moved.pieces}), [*dict.fromkeys([*moments, *moved.moments])])
 
     def _spread(self, turn: _Turn) -> None:
         """Each rank commits what it alone holds, and gets the rest from the leader."""

@@ -142,6 +142,13 @@ class Moments:
                 }
         return list(found)
 
+    def with_host_biases(self, keys: Iterable[Key]) -> dict[Key, tuple[Tensor, float]]:
+        """For the loop's thread. One wait for the step counters costs less than kernels for each tensor's bias."""
+        found = self._found(keys)
+        steps = download({key: each.step for key, each in found.items() if isinstance(each.step, Tensor)})
+        biases = {key: float(each.bias(float(steps.get(key, each.step)))) for key, each in found.items()}
+        return {key: (found[key].tensor, bias) for key, bias in biases.items() if bias > 0}
+
     def tensor(self, key: Key) -> Tensor:
         found = self._find(key)
         assert found

@@ -21,7 +21,10 @@ class Rounding:
         if (key := (value.device, unit)) not in self._tables:
             noise = self._random.integers(unit, size=2 * WINDOW, dtype=np.int32)
             self._tables[key] = torch.from_numpy(noise).to(value.device)
-        for bits in value.view(-1).view(torch.int32).split(WINDOW):
+        flat = value.view(-1).view(torch.int32)
+        whole = len(flat) - len(flat) % WINDOW
+        # Values that lie whole windows apart share their offset, so that the number of kernels does not grow.
+        for bits in filter(Tensor.numel, (flat[:whole].view(-1, WINDOW), flat[whole:])):
             start = int(self._random.integers(WINDOW))
             # CUDA's NaN has all bits set, and would overflow to -0.
-            bits.clamp_(max=2**31 - unit).add_(self._tables[key][start : start + len(bits)]).bitwise_and_(-unit)
+            bits.clamp_(max=2**31 - unit).add_(self._tables[key][start : start + bits.shape[-1]]).bitwise_and_(-unit)

@@ -91,7 +91,7 @@ class Worker:
 
                 self.replica = Replica(lambda: self.model, **request)
                 return {}
-            case "read" | "write" | "add" | "slope":
+            case "read" | "write" | "add" | "slope" | "sparse":
                 return getattr(self.replica, task)(values, **request) or {}
             case "set_adapter" | "forward" | "backward" | "head" | "collect" | "extend" | "logits":  # of a stage
                 return getattr(self.model, task)(values, **request) or {}

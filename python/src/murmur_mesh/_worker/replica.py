@@ -9,6 +9,7 @@ from torch import Tensor
 from . import Json
 from .model import AdaptedModel
 from .optimizers import norm, update
+from .sparse import AdapterWork
 
 Vectors = dict[str, Tensor]
 """`parameters`, and then the vectors of the optimizer's state."""
@@ -31,6 +32,7 @@ class Replica:
             owner: {"parameters": own} | {name: torch.zeros_like(own) for name in state}
             for owner, own in zip(("shared", "expert"), self._parameters, strict=False)
         }
+        self._sparse: AdapterWork | None = None
         self._decays = None
         if adapter.has_frozen_a:
             lengths = torch.tensor([prod(shape) // len(self.owners) for shape in adapter.shapes])
@@ -76,6 +78,11 @@ class Replica:
         """The product of a delta with the last step's gradient, if there was a step."""
         delta = self._upload(values)
         return {"values": self._gradients[0, offset : offset + len(delta)] @ delta} if len(self._gradients) else {}
+
+    def sparse(self, values: memoryview, fields: Json, bias: float) -> Json:
+        shared = self.owners["shared"]
+        self._sparse = self._sparse or AdapterWork(shared["parameters"], shared.get("moment2"))
+        return self._sparse.answer(values, fields, bias)
 
     def _upload(self, values: memoryview) -> Tensor:
         return torch.frombuffer(values, dtype=torch.float32).to(self._parameters.device)

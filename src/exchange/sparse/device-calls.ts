@@ -1,0 +1,76 @@
+import * as z from 'zod'
+import { copyBytes, unsharedCopy } from '../../core/bytes/copy-bytes.ts'
+import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { SparseCall } from '../../core/vectors/parameters.ts'
+
+// The form of the calls between `DeviceWork` and python/src/murmur_mesh/_tensors/sparse/. The bytes of a call or an
+// answer are named arrays, and its `arrays` field gives each one's type, first byte and length.
+
+type Sendable = Float32Array | Int32Array | Uint16Array
+
+/** An array's first byte is a multiple of this, so that the other side can use it in place. */
+const ALIGNMENT = 16
+
+/** PyTorch has no arithmetic on unsigned 16-bit integers, so it gets their bits as signed ones. */
+const typeOf = (array: Sendable): string =>
+  array instanceof Float32Array ? 'float32' : array instanceof Int32Array ? 'int32' : 'int16'
+
+/** Builds a call. One that has a single array holds no copy of it. */
+export function callOf(fields: SparseCall['fields'], arrays: Record<string, Sendable | undefined>): SparseCall {
+  const given = Object.entries(arrays).flatMap(([name, array]) => (array ? [{ name, array, at: 0 }] : []))
+  let length = 0
+  for (const each of given) {
+    each.at = length
+    length += ALIGNMENT * Math.ceil(each.array.byteLength / ALIGNMENT)
+  }
+  const bytes = given.length === 1 ? rawBytes(given[0]!.array) : new Uint8Array(length)
+  if (given.length > 1) for (const { array, at } of given) copyBytes(bytes, at, rawBytes(array))
+  const table = Object.fromEntries(given.map(({ name, array, at }) => [name, [typeOf(array), at, array.length]]))
+  return { fields: { ...fields, arrays: table }, bytes }
+}
+
+const fieldsSchema = z.object({
+  arrays: z.record(z.string(), z.tuple([z.string(), z.int().min(0), z.int().min(0)])).default({}),
+  /** The milliseconds for which the call has kept the trainer from its steps. */
+  ms: z.number().min(0).default(0),
+  /** The type of the device, if the trainer takes the work on. */
+  device: z.string().optional(),
+  error: z.string().optional(),
+})
+
+interface ArrayType<Values> {
+  new (buffer: ArrayBufferLike, byteOffset: number, length: number): Values
+  BYTES_PER_ELEMENT: number
+}
+
+/** The trainer's answer to a call. */
+export class Answer {
+  readonly fields: z.output<typeof fieldsSchema>
+  readonly #bytes: Uint8Array
+
+  /** @throws MurmurError `MESSAGE_INVALID`, or `TRAINER_FAILED` if the trainer could not do the call */
+  constructor({ fields, bytes }: SparseCall) {
+    const parsed = fieldsSchema.safeParse(fields)
+    if (!parsed.success) throw invalid(z.prettifyError(parsed.error))
+    if (parsed.data.error) throw new MurmurError({ code: 'TRAINER_FAILED', message: parsed.data.error })
+    this.fields = parsed.data
+    this.#bytes = bytes.byteOffset % 4 === 0 ? bytes : unsharedCopy(bytes)
+  }
+
+  has(name: string): boolean {
+    return name in this.fields.arrays
+  }
+
+  /** Returns an array in place. @throws MurmurError `MESSAGE_INVALID` unless it has this length */
+  array<Values>(name: string, type: ArrayType<Values>, length: number): Values {
+    const [, at = 0, given = 0] = this.fields.arrays[name] ?? []
+    const size = type.BYTES_PER_ELEMENT
+    if (given !== length || at % size !== 0 || at + length * size > this.#bytes.length)
+      throw invalid(`expected ${length} values of ${name}`)
+    return new type(this.#bytes.buffer, this.#bytes.byteOffset + at, length)
+  }
+}
+
+const invalid = (problem: string): MurmurError =>
+  new MurmurError({ code: 'MESSAGE_INVALID', message: `The trainer gave an invalid answer for sparse: ${problem}` })
