@@ -1,5 +1,5 @@
-// The peers of virtual_swarm.py: the real averagers, on simulated links in virtual time. Python trains. Under `sparse` it sends each
-// site's parameters and second moments after every step, and they come back with what the averager has submitted during that step.
+// The peers of virtual_swarm.py: the real averagers, on simulated links in virtual time. Python trains. Under `sparse` it
+// answers this side's requests: to make a step, and to do the arithmetic that the PyTorch client does.
 // Under `all-reduce` it sends each site's gradient, and gets their mean.
 
 import { readSync, writeSync } from 'node:fs'
@@ -9,14 +9,7 @@ import { SLOWEST_LINK } from '../../../src/core/mesh/slowest-link.ts'
 import { layoutParameters } from '../../../src/core/model/layout.ts'
 import { VirtualTime } from '../../../src/core/time/virtual-time.ts'
 import { createArena } from '../../../src/core/vectors/arena.ts'
-import {
-  type MomentShares,
-  type Moments,
-  type ParameterHost,
-  type Stamp,
-  sharedFloats,
-} from '../../../src/core/vectors/parameters.ts'
-import { addScaled, blend } from '../../../src/core/vectors/vector.ts'
+import { type ParameterHost, type SparseCall, type Stamp, sharedFloats } from '../../../src/core/vectors/parameters.ts'
 import { allReduce } from '../../../src/exchange/algorithms/all-reduce.ts'
 import { sparse } from '../../../src/exchange/algorithms/sparse.ts'
 import type { AveragerFactory, Contribution } from '../../../src/exchange/averager.ts'
@@ -40,29 +33,26 @@ interface Job {
 
 const layoutOf = ({ tensors }: Job) => layoutParameters(tensors.map(tensor => ({ ...tensor, part: 'all' })))
 
-/** Like the PyTorch client, it answers at once, and changes the model at the end of the step. */
+/** Like the PyTorch client, it does the calls of `sparse` at the end of a step, or at once while it rests. */
 class PipedLoop implements ParameterHost {
   step = 0
+  readonly #site: number
   readonly #arena = createArena()
-  readonly #values: Float32Array
-  readonly #second: Float32Array
-  readonly #delta: Float32Array
-  readonly #mixes: (() => void)[] = []
+  #queued: (() => void)[] | undefined
 
-  constructor(length: number) {
-    this.#values = receive(this.allocate(length))
-    this.#second = this.allocate(length)
-    this.#delta = this.allocate(length)
+  constructor(site: number) {
+    this.#site = site
+  }
+
+  beginStep(): void {
+    this.#queued = []
   }
 
   endStep(): void {
-    addScaled(receive(this.#values), this.#delta, 1)
-    this.#delta.fill(0)
-    receive(this.#second)
-    for (const mix of this.#mixes.splice(0)) mix()
-    send(this.#values)
-    send(this.#second)
+    request({ kind: 'step', site: this.#site })
     this.step++
+    for (const call of this.#queued?.splice(0) ?? []) call()
+    this.#queued = undefined
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {
@@ -70,25 +60,39 @@ class PipedLoop implements ParameterHost {
   }
 
   async snapshot(offset: number, into: Float32Array): Promise<Stamp> {
-    into.set(this.#values.subarray(offset, offset + into.length))
-    addScaled(into, this.#delta.subarray(offset, offset + into.length), 1)
+    request({ kind: 'read', site: this.#site, offset, length: into.length })
+    receive(into)
     return { step: this.step }
   }
 
-  async apply(offset: number, delta: Float32Array, scale: number): Promise<Stamp> {
-    addScaled(this.#delta.subarray(offset, offset + delta.length), delta, scale)
-    return { step: this.step }
+  apply(): Promise<Stamp> {
+    return Promise.reject(new Error('All sites begin together, so no update arrives before `workSparse` takes it'))
   }
 
-  async readMoments(offset: number, { second }: Moments): Promise<boolean> {
-    second.set(this.#second.subarray(offset, offset + second.length))
-    return second.some(Boolean)
+  workSparse({ fields, bytes }: SparseCall): Promise<SparseCall> {
+    return new Promise(resolve => {
+      const call = (): void => {
+        request({ kind: 'sparse', site: this.#site, fields, length: bytes.length })
+        send(bytes)
+        const answer = receiveJson<Pick<SparseCall, 'fields'> & { length: number }>()
+        // The real time of the arithmetic means nothing here.
+        resolve({ fields: { ...answer.fields, ms: 0 }, bytes: receive(new Uint8Array(answer.length)) })
+      }
+      // The client takes the shared model at once, and that does not depend on the loop's values.
+      if (this.#queued && fields.kind !== 'load') this.#queued.push(call)
+      else call()
+    })
   }
+}
 
-  async mixMoments(offset: number, partner: Moments, { second: share }: MomentShares): Promise<void> {
-    const target = partner.second.slice()
-    this.#mixes.push(() => blend(this.#second.subarray(offset, offset + target.length), 1 - share, target, share))
-  }
+function request(message: object): void {
+  const text = Buffer.from(JSON.stringify(message))
+  send(Uint32Array.of(text.length))
+  send(text)
+}
+
+function receiveJson<Message>(): Message {
+  return JSON.parse(receive(Buffer.alloc(receive(new Uint32Array(1))[0]!)).toString())
 }
 
 function receive<T extends Float32Array | Uint32Array | Uint8Array>(into: T): T {
@@ -97,7 +101,7 @@ function receive<T extends Float32Array | Uint32Array | Uint8Array>(into: T): T 
   return into
 }
 
-function send(values: Float32Array): void {
+function send(values: ArrayBufferView): void {
   const bytes = rawBytes(values)
   for (let at = 0; at < bytes.length; ) at += writeSync(1, bytes.subarray(at))
 }
@@ -145,19 +149,23 @@ function connect(job: Job, time: VirtualTime, factory: AveragerFactory, hosts?: 
 async function trainSparsely(job: Job, time: VirtualTime): Promise<void> {
   const { sites, steps, settings } = job
   const { length } = layoutOf(job)
-  const loops = Array.from({ length: sites }, () => new PipedLoop(length))
+  const loops = Array.from({ length: sites }, (_, site) => new PipedLoop(site))
   const { peers, stop } = await connect(job, time, sparse(settings), loops)
   for (let step = 1; step <= steps; step++) {
     for (const loop of loops) loop.endStep()
     for (const { averager } of peers) averager.onStep(step)
+    // A loop that need not wait has begun its next step when the calls for this one reach it.
+    const waits = peers.flatMap(({ averager }) => averager.shared!.overdue(UNMIXED * steps, signal) ?? [])
+    if (waits.length > 0) await Promise.all(waits)
+    if (step < steps) for (const loop of loops) loop.beginStep()
     await time.sleep(STEP_MS)
-    await Promise.all(peers.map(({ averager }) => averager.shared!.overdue(UNMIXED * steps, signal)))
   }
   await Promise.all(peers.map(({ averager }) => averager.shared!.flush(signal)))
   const slowdown = time.now() / (steps * STEP_MS)
   const model = new Float32Array(length)
   await peers[0]!.averager.shared!.copy(model)
   await stop()
+  request({ kind: 'end' })
   send(model)
   send(Float32Array.of(slowdown))
 }
@@ -201,7 +209,7 @@ const TASKS = {
 }
 
 for (;;) {
-  const job: Job = JSON.parse(new TextDecoder().decode(receive(new Uint8Array(receive(new Uint32Array(1))[0]!))))
+  const job = receiveJson<Job>()
   const time = new VirtualTime()
   await time.run(TASKS[job.task](job, time))
 }

@@ -3,12 +3,18 @@
 import json
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 import torch
 from torch import Tensor
 from torch.optim import Optimizer
+
+from murmur_mesh._tensors.entry import Entry
+from murmur_mesh._tensors.moments import Moments
+from murmur_mesh._tensors.parameters import Parameters
+from murmur_mesh._tensors.sparse.work import SparseWork
 
 
 class Loop(NamedTuple):
@@ -24,9 +30,12 @@ class Loop(NamedTuple):
         }
         return [{"name": names.get(each, f"{i}"), "shape": each.shape} for i, each in enumerate(self.parameters)]
 
-    def second_moments(self) -> list[Tensor]:
-        """Zeros without Adam. All sites are at the same step, so no bias needs correcting."""
-        return [self.optimizer.state[each].get("exp_avg_sq", torch.zeros_like(each)) for each in self.parameters]
+    def client(self) -> tuple[Parameters, SparseWork]:
+        """What the PyTorch client answers its peer with."""
+        parameters = Parameters(
+            [Entry("", partial(self.parameters.__getitem__, i)) for i in range(len(self.parameters))]
+        )
+        return parameters, SparseWork(parameters, Moments(parameters, lambda: [self.optimizer]).with_host_biases)
 
 
 class Job(NamedTuple):
@@ -50,14 +59,18 @@ class VirtualSwarm:
     def train(self, loops: Sequence[Loop], steps: int, ratio: float, settings: Mapping[str, object]) -> float:
         """Under `sparse`. Leaves the shared model in the first loop, and returns the time over that of the steps."""
         self._begin("sparse", Job(len(loops), steps, loops[0].tensors(), ratio, settings))
-        for loop in loops:
-            self._send(loop.parameters)
-        for _ in range(steps):
-            for loop in loops:
-                next(loop.steps)
-                state = loop.parameters + loop.second_moments()
-                self._send(state)
-                self._receive(state)
+        clients = [loop.client() for loop in loops]
+        while (request := json.loads(self._output.read(int.from_bytes(self._output.read(4), "little"))))[
+            "kind"
+        ] != "end":
+            parameters, work = clients[request["site"]]
+            if request["kind"] == "step":
+                next(loops[request["site"]].steps)
+            elif request["kind"] == "read":
+                self._send([torch.from_numpy(parameters.read(request["offset"], request["length"]))])
+            else:
+                fields, payload = work.answer(request["fields"], memoryview(self._output.read(request["length"])))
+                self._send_json({"fields": fields, "length": payload.nbytes}, payload)
         self._receive(loops[0].parameters)
         return self._number()
 
@@ -78,8 +91,11 @@ class VirtualSwarm:
         self._process.communicate()
 
     def _begin(self, task: str, job: Job) -> None:
-        text = json.dumps({"task": task, **job._asdict()})
-        self._input.write(len(text).to_bytes(4, "little") + text.encode())
+        self._send_json({"task": task, **job._asdict()})
+
+    def _send_json(self, message: Mapping[str, object], payload: bytes | memoryview = b"") -> None:
+        text = json.dumps(message)
+        self._input.write(len(text).to_bytes(4, "little") + text.encode() + payload)
         self._input.flush()
 
     def _number(self) -> float:
