@@ -146,7 +146,9 @@ export class SharedSnapshot {
     const copy = (): Promise<number> => this.#copy(values)
     const { hashes, ...copied } = common ? await common.lend(values, copy) : { step: await copy(), hashes: undefined }
     const { tokens, counts } = progress()
-    const shards = await describeShards({ values: withHashes(values, hashes), layout, clock })
+    // A loop's values were checked when they were read, so a copy with known hashes needs no pass over its file.
+    const isChecked = this.#components.parameters.scratch !== undefined
+    const shards = await describeShards({ values: withHashes(values, hashes), layout, clock, isChecked })
     return {
       values,
       manifest: shards && {
@@ -194,11 +196,18 @@ export async function describeShards({
   values,
   layout,
   clock,
-}: Pick<SnapshotComponents, 'layout' | 'clock'> & { values: LongSource }): Promise<Manifest['shards'] | undefined> {
+  isChecked = false,
+}: Pick<SnapshotComponents, 'layout' | 'clock'> & { values: LongSource; isChecked?: boolean }): Promise<
+  Manifest['shards'] | undefined
+> {
   const shards: Manifest['shards'] = []
   let finite = true
   for (const { name, offset, length } of layout.shards) {
     const known = knownHash(values, { offset, length })
+    if (known && isChecked) {
+      shards.push({ name, length, sha256: known })
+      continue
+    }
     const hash = startSha256()
     for await (const [, page] of pagesOf(values, { offset, length }))
       for (let at = 0; at < page.length; at += SLICE) {
