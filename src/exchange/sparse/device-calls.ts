@@ -7,27 +7,36 @@ import type { SparseCall } from '../../core/vectors/parameters.ts'
 // The form of the calls between `DeviceWork` and python/src/murmur_mesh/_tensors/sparse/. The bytes of a call or an
 // answer are named arrays, and its `arrays` field gives each one's type, first byte and length.
 
-type Sendable = Float32Array | Int32Array | Uint16Array
+type Sendable = Float32Array | Int32Array
 
 /** An array's first byte is a multiple of this, so that the other side can use it in place. */
 const ALIGNMENT = 16
 
-/** PyTorch has no arithmetic on unsigned 16-bit integers, so it gets their bits as signed ones. */
-const typeOf = (array: Sendable): string =>
-  array instanceof Float32Array ? 'float32' : array instanceof Int32Array ? 'int32' : 'int16'
+const typeOf = (array: Sendable): string => (array instanceof Float32Array ? 'float32' : 'int32')
 
-/** Builds a call. One that has a single array holds no copy of it. */
-export function callOf(fields: SparseCall['fields'], arrays: Record<string, Sendable | undefined>): SparseCall {
+/**
+ * Builds a call. One that has a single array holds no copy of it.
+ * @param words the length of a further array, `entries`, which the caller fills in place
+ */
+export function callOf(
+  fields: SparseCall['fields'],
+  arrays: Record<string, Sendable | undefined>,
+  words?: number,
+): SparseCall & { entries: Uint16Array } {
   const given = Object.entries(arrays).flatMap(([name, array]) => (array ? [{ name, array, at: 0 }] : []))
   let length = 0
   for (const each of given) {
     each.at = length
     length += ALIGNMENT * Math.ceil(each.array.byteLength / ALIGNMENT)
   }
-  const bytes = given.length === 1 ? rawBytes(given[0]!.array) : new Uint8Array(length)
-  if (given.length > 1) for (const { array, at } of given) copyBytes(bytes, at, rawBytes(array))
+  const isSingle = given.length === 1 && words === undefined
+  const bytes = isSingle ? rawBytes(given[0]!.array) : new Uint8Array(length + 2 * (words ?? 0))
+  if (!isSingle) for (const { array, at } of given) copyBytes(bytes, at, rawBytes(array))
   const table = Object.fromEntries(given.map(({ name, array, at }) => [name, [typeOf(array), at, array.length]]))
-  return { fields: { ...fields, arrays: table }, bytes }
+  // PyTorch has no arithmetic on unsigned 16-bit integers, so it gets their bits as signed ones.
+  if (words !== undefined) table.entries = ['int16', length, words]
+  const entries = words ? new Uint16Array(bytes.buffer, length, words) : new Uint16Array()
+  return { fields: { ...fields, arrays: table }, bytes, entries }
 }
 
 const fieldsSchema = z.object({

@@ -1,3 +1,4 @@
+import type { Clock } from '../../core/time/clock.ts'
 import type { Simd } from '../../core/vectors/arena.ts'
 import type { ParameterHost, SparseCall } from '../../core/vectors/parameters.ts'
 import { PROJECTION, type SampleSums, SKETCH_BYTES, sampledPlaces } from './change-sample.ts'
@@ -5,9 +6,9 @@ import { type Answer, callOf } from './device-calls.ts'
 import { FIRST_ITERATIONS } from './directions.ts'
 import { type CodedChunk, fromWords, GRID, toWords } from './entries.ts'
 import { MOMENT_SHARE, MOST_SCALED } from './moment-sums.ts'
-import { type Range, type Span, tensorAt } from './ranges.ts'
+import { inTurns, type Range, type Span, tensorAt } from './ranges.ts'
 import { GOLDEN, LEAST_SELECTED, levelsOf } from './selection.ts'
-import { MOST_SQUARES, type Sent } from './work.ts'
+import { MOST_SQUARES, type Selection, type Sent } from './work.ts'
 
 // Turns ranges and entries into the tables that PyTorch computes with, and back.
 
@@ -66,22 +67,34 @@ export function openingCall(ranges: readonly Range[], spans: TrainerSpans, capac
   )
 }
 
+/** The words of the entries that the device has picked, by the start of their chunk. */
+export type PickedWords = Map<number, Uint16Array>
+
 /**
  * Codes the entries that the device has picked.
- * @param slots the most entries that it may have picked
- * @param places scratch memory for a chunk's indices
+ * @param init `slots` is the most entries that it may have picked, and `scratch` memory for a chunk's indices
  */
-export function chunkReader(range: Range, answer: Answer, slots: number, places: Uint32Array) {
+export async function readSelection(
+  range: Range,
+  answer: Answer,
+  { slots, scratch, clock }: { slots: number; scratch: Uint32Array; clock: Pick<Clock, 'turn'> },
+): Promise<Selection & { words: PickedWords }> {
   const { length } = range.chunks
-  const [counts, words] = [answer.array('counts', Int32Array, length), answer.array('entries', Uint16Array, slots)]
+  const [counts, entries] = [answer.array('counts', Int32Array, length), answer.array('entries', Uint16Array, slots)]
   const [sums, uppers] = [answer.array('sizes', Float32Array, length), answer.array('uppers', Float32Array, length)]
-  let at = 0
-  return ({ start, end }: Span, index: number): CodedChunk => {
+  const [chunks, words]: [CodedChunk[], PickedWords] = [[], new Map()]
+  let [rest, room] = [entries, new Uint8Array(Math.ceil(slots / 4) + length)]
+  await inTurns(clock, range.chunks, ({ start, end }, index) => {
     const count = counts[index]!
-    const coded = fromWords(words.subarray(at, at + count), end - start, places)
-    at += count
-    return { start, end, count, ...coded, ...levelsOf(sums[index]!, uppers[index]!, coded.codes, count) }
-  }
+    const [own, codes] = [rest.subarray(0, count), room.subarray(0, Math.ceil(count / 4))]
+    rest = rest.subarray(count)
+    room = room.subarray(codes.length)
+    words.set(start, own)
+    const places = fromWords(own, end - start, codes, scratch)
+    const { low, high } = levelsOf(sums[index]!, uppers[index]!, codes, count)
+    chunks.push({ start, end, count, places, codes, low, high })
+  })
+  return { chunks, norm: answer.array('norm', Float32Array, 1)[0]!, words }
 }
 
 /** The chunks of an update that the shared model has got, and the device has not. */
@@ -90,58 +103,47 @@ export interface Arrival {
   isOwn: boolean
 }
 
+interface Settled {
+  /** What this site has sent, with the words from which it was coded. */
+  sent: (Sent & { words: PickedWords }) | undefined
+  arrivals: readonly Arrival[]
+  discounts: readonly number[] | undefined
+}
+
 /**
- * Lays out the entries of a rebase, with a row of each table for each chunk. Those that this site has sent come first,
- * and are not repeated among the arrivals.
+ * Adds the entries of a rebase to a call, with a row of each table for each chunk. Those that this site has sent come
+ * first, and are not repeated among the arrivals.
  */
-export class EntryTables {
-  readonly fields: { sent: number; addedFrom: number }
-  readonly arrays: { entries: Uint16Array; chunks: Int32Array; ends: Int32Array } & Record<
-    'levels' | 'scales',
-    Float32Array
-  >
-  readonly rows: (CodedChunk & { scale: number })[]
-  readonly #indices: Map<number, number>
-  readonly #simd: Simd | undefined
-
-  constructor(
-    range: Range,
-    init: { sent: Sent | undefined; arrivals: readonly Arrival[]; discounts: readonly number[] | undefined },
-    simd: Simd | undefined,
-  ) {
-    const { sent, arrivals, discounts } = init
-    const own = sent?.chunks.map(chunk => ({ ...chunk, scale: sent.scale })) ?? []
-    const same = arrivals.find(({ chunks }) => chunks[0] === sent?.chunks[0])
-    const arrived = arrivals
-      .filter(each => each !== same)
-      .flatMap(({ chunks, isOwn }) =>
-        chunks.map(chunk => ({ ...chunk, scale: (!isOwn && discounts?.[tensorAt(range, chunk)]) || 0 })),
-      )
-    this.rows = [...own, ...arrived]
-    const { length } = this.rows
-    this.fields = { sent: entriesIn(own), addedFrom: same ? 0 : entriesIn(own) }
-    this.arrays = {
-      entries: new Uint16Array(entriesIn(this.rows)),
-      chunks: new Int32Array(length),
-      ends: new Int32Array(length),
-      levels: new Float32Array(4 * length),
-      scales: new Float32Array(length),
-    }
-    this.#indices = new Map(range.chunks.map(({ start }, index) => [start, index]))
-    this.#simd = simd
-  }
-
-  /** Fills in a row. Call it for all `rows`, in order. */
-  write(chunk: CodedChunk & { scale: number }, row: number): void {
-    const { entries, chunks, ends, levels, scales } = this.arrays
-    const { start, count, low, high, scale } = chunk
-    const at = ends[row - 1] ?? 0
-    toWords(chunk, entries.subarray(at, at + count), this.#simd)
-    chunks[row] = this.#indices.get(start)!
-    ends[row] = at + count
+export async function callWithEntries(
+  range: Range,
+  { fields, arrays }: { fields: SparseCall['fields']; arrays: Record<string, Float32Array> | undefined },
+  { sent, arrivals, discounts }: Settled,
+  { clock, simd }: { clock: Pick<Clock, 'turn'>; simd: Simd | undefined },
+): Promise<SparseCall> {
+  const own = sent?.chunks ?? []
+  const later = arrivals.filter(({ chunks }) => chunks[0] !== own[0])
+  const rows = [...own, ...later.flatMap(({ chunks }) => chunks)]
+  const indices = new Map(range.chunks.map(({ start }, index) => [start, index]))
+  const [ends, levels] = [new Int32Array(rows.length), new Float32Array(4 * rows.length)]
+  for (const [row, { count, low, high }] of rows.entries()) {
+    ends[row] = (ends[row - 1] ?? 0) + count
     levels.set([low, -low, high, -high], 4 * row)
-    scales[row] = scale
   }
+  const scales = Float32Array.from([
+    ...own.map(() => sent!.scale),
+    ...later.flatMap(({ chunks, isOwn }) => chunks.map(each => (!isOwn && discounts?.[tensorAt(range, each)]) || 0)),
+  ])
+  const { entries, ...call } = callOf(
+    { ...fields, sent: entriesIn(own), addedFrom: later.length < arrivals.length ? 0 : entriesIn(own) },
+    { ...arrays, chunks: Int32Array.from(rows, ({ start }) => indices.get(start)!), ends, levels, scales },
+    entriesIn(rows),
+  )
+  await inTurns(clock, rows, (chunk, row) => {
+    const words = entries.subarray(ends[row]! - chunk.count, ends[row])
+    if (row < own.length) words.set(sent!.words.get(chunk.start)!)
+    else toWords(chunk, words, simd)
+  })
+  return call
 }
 
 export const entriesIn = (chunks: readonly CodedChunk[]): number => chunks.reduce((sum, { count }) => sum + count, 0)

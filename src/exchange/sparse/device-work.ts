@@ -4,19 +4,19 @@ import { allFinite } from '../../core/vectors/vector.ts'
 import { Answer, callOf } from './device-calls.ts'
 import {
   type Arrival,
-  chunkReader,
-  EntryTables,
+  callWithEntries,
   entriesIn,
   openingCall,
+  type PickedWords,
+  readSelection,
   sampleSumsOf,
   scalesOf,
   sketchesOf,
 } from './device-tables.ts'
 import { directionsLength, encodePairs, startingPairs } from './directions.ts'
-import type { CodedChunk } from './entries.ts'
 import type { WorkComponents } from './host-work.ts'
 import { codeMeans, type OwnSums, sumsLength, swarmFactors } from './moment-sums.ts'
-import { CHUNK, cutSpan, inTurns, lengthOf, type Range, statisticsOf } from './ranges.ts'
+import { CHUNK, cutSpan, edgesOf, lengthOf, type Range, statisticsOf } from './ranges.ts'
 import { quotasOf } from './selection.ts'
 import {
   type ExtractInit,
@@ -53,6 +53,8 @@ class Account {
   readonly folds = new Semaphore(1)
   /** The subtraction that travels with the next rebase. */
   sent: Sent | undefined
+  /** The latest selection, until its subtraction has left. */
+  words: PickedWords = new Map()
   withMoments = false
   ownSums: OwnSums | undefined
   /** The directions from which the device's pairs of singular vectors were made. */
@@ -72,6 +74,8 @@ export class DeviceWork implements SparseWork {
   readonly #c: DeviceComponents
   readonly #device: string
   readonly #places: Uint32Array
+  /** Room for two pairs of singular vectors, which the SIMD loops can reach. */
+  readonly #scratch: Float32Array
   #accounts: Account[]
   /** Whether the optimizer had moments when they were last asked for. */
   #hasMoments = true
@@ -92,6 +96,8 @@ export class DeviceWork implements SparseWork {
     this.#accounts = components.ranges.map(() => new Account())
     const { buffer, byteOffset } = components.sum.memory.allocate(CHUNK)
     this.#places = new Uint32Array(buffer, byteOffset, CHUNK)
+    const blocks = components.ranges.flatMap(range => range.blocks)
+    this.#scratch = components.sum.memory.allocate(2 * blocks.reduce((most, each) => Math.max(most, edgesOf(each)), 1))
   }
 
   async snapshot(range: Range, withMoments: boolean): Promise<{ step: number; hasMoments: boolean }> {
@@ -109,7 +115,7 @@ export class DeviceWork implements SparseWork {
     const { parameters } = this.#c
     const account = this.#accounts[range.index]!
     const isKnown = account.heard?.length === heard.length && heard.every((each, i) => each === account.heard![i])
-    const starting = rates && !isKnown ? startingPairs(range, heard) : undefined
+    const starting = rates && !isKnown ? startingPairs(range, heard, this.#scratch) : undefined
     if (starting) account.heard = heard
     const { answer, selection } = await this.#select(
       range,
@@ -251,10 +257,9 @@ export class DeviceWork implements SparseWork {
     }
     const call = callOf({ ...fields, ...bounds, range: range.index, dither: random.next() }, { ...arrays, ...tables })
     const answer = await this.#call(call)
-    const chunks: CodedChunk[] = []
-    const read = chunkReader(range, answer, slots, this.#places)
-    await inTurns(clock, range.chunks, (chunk, index) => chunks.push(read(chunk, index)))
-    return { answer, selection: { chunks, norm: answer.array('norm', Float32Array, 1)[0]! } }
+    const { words, ...selection } = await readSelection(range, answer, { slots, scratch: this.#places, clock })
+    this.#accounts[range.index]!.words = words
+    return { answer, selection }
   }
 
   /** Sends entries to the device: to subtract those that were sent, and with `rebase` to add the rest and move on. */
@@ -265,14 +270,16 @@ export class DeviceWork implements SparseWork {
     rebase: RebaseInit | undefined,
   ): Promise<{ moved: Promise<number> }> {
     const { sum, clock, random, step, onMeasured } = this.#c
-    const tables = new EntryTables(range, { sent, arrivals, discounts: rebase?.discounts }, sum.simd)
-    await inTurns(clock, tables.rows, (chunk, row) => tables.write(chunk, row))
+    const account = this.#accounts[range.index]!
     const base = rebase && {
       retained: Float32Array.from(range.tensors, (_, i) => rebase.retained?.[i] ?? 0),
       statistics: this.#statistics(range),
     }
-    const fields = { kind: 'settle', range: range.index, dither: random.next(), ...tables.fields }
-    const moved = this.#call(callOf(fields, { ...tables.arrays, ...base })).then(answer => {
+    const fields = { kind: 'settle', range: range.index, dither: random.next() }
+    const settled = { sent: sent && { ...sent, words: account.words }, arrivals, discounts: rebase?.discounts }
+    if (sent) account.words = new Map()
+    const call = await callWithEntries(range, { fields, arrays: base }, settled, { clock, simd: sum.simd })
+    const moved = this.#call(call).then(answer => {
       onMeasured(range, sampleSumsOf(range, answer), sent?.steps)
       // The step at whose end the trainer has answered is reported by now, as it was not when `snapshot` named its step.
       return step() - 1

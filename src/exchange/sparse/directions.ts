@@ -1,5 +1,5 @@
 import { simdFor } from '../../core/vectors/arena.ts'
-import { addScaled, blend, dotProduct, sumOfSquares } from '../../core/vectors/vector.ts'
+import { addScaled, blend, copyVector, dotProduct, sumOfSquares } from '../../core/vectors/vector.ts'
 import { type Block, edgesOf, type Range } from './ranges.ts'
 
 // Along a matrix's leading singular vectors the loss is steep: a site gets to its own optimum within a few steps, and an outer learning
@@ -49,16 +49,21 @@ function agree(
 /**
  * Returns the pairs of all of a range's matrices, laid out as in `Update.directions`, for arithmetic on a device.
  * `guessed` lists the blocks, by their index in the range, whose pairs are only the start of `FIRST_ITERATIONS`.
+ * @param scratch memory for twice the longest pair
  */
-export function startingPairs(range: Range, heard: readonly Int8Array[]): { pairs: Float32Array; guessed: number[] } {
+export function startingPairs(
+  range: Range,
+  heard: readonly Int8Array[],
+  scratch: Float32Array,
+): { pairs: Float32Array; guessed: number[] } {
   const [pairs, blocks, guessed] = [new Float32Array(directionsLength(range)), matrixBlocks(range), [] as number[]]
-  const scratch = new Float32Array(Math.max(0, ...blocks.map(edgesOf)))
   let [at, guess] = [0, undefined as Float32Array | undefined]
   for (const block of blocks) {
-    const pair = pairs.subarray(at, at + edgesOf(block))
-    if (!agree(block, heard, at, pair, scratch)) {
-      guess ??= guessOf(scratch.length)
-      pair.set(guess.subarray(0, pair.length))
+    const pair = scratch.subarray(0, edgesOf(block))
+    if (agree(block, heard, at, pair, scratch.subarray(pair.length))) copyVector(pairs.subarray(at), pair)
+    else {
+      guess ??= guessOf(scratch.length / 2)
+      pairs.set(guess.subarray(0, pair.length), at)
       guessed.push(range.blocks.indexOf(block))
     }
     at += pair.length

@@ -1,4 +1,4 @@
-import { copyBytes, unsharedCopy } from '../../core/bytes/copy-bytes.ts'
+import { copyBytes, pooledBytes } from '../../core/bytes/copy-bytes.ts'
 import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { type Simd, simdFor } from '../../core/vectors/arena.ts'
 import { decodePlaces, encodePlaces, invalidPlaces, lowerBits, placesLength } from '../compression/elias-fano.ts'
@@ -47,7 +47,10 @@ export function codePlaces(places: Uint32Array, length: number): Uint8Array {
   if (!simd || count < FEWEST) return encodePlaces(places, length)
   const [bytes, at] = [placesLength(count, length), simd.scratch.byteOffset]
   simd.loops.packPlaces(places.byteOffset, count, lowerBits(count, length), at, bytes, at + AT.values)
-  return unsharedCopy(simd.scratch.subarray(0, bytes))
+  // A buffer for each chunk would keep the garbage collector busy.
+  const code = pooledBytes(bytes)
+  copyBytes(code, 0, simd.scratch.subarray(0, bytes))
+  return code
 }
 
 /**
@@ -77,19 +80,19 @@ export function toWords(chunk: CodedChunk, words: Uint16Array, simd?: Simd): voi
   }
 }
 
-/** The reverse of `toWords`, for a chunk of this length. @param scratch memory for the indices */
-export function fromWords(
-  words: Uint16Array,
-  length: number,
-  scratch: Uint32Array,
-): Pick<CodedChunk, 'places' | 'codes'> {
-  const codes = new Uint8Array(Math.ceil(words.length / 4))
+/**
+ * The reverse of `toWords`, for a chunk of this length.
+ * @param codes zeros that receive `CodedChunk.codes`
+ * @param scratch memory for the indices
+ * @returns `CodedChunk.places`
+ */
+export function fromWords(words: Uint16Array, length: number, codes: Uint8Array, scratch: Uint32Array): Uint8Array {
   for (let i = 0; i < words.length; i++) {
     const word = words[i]!
     scratch[i] = word & (CHUNK - 1)
     codes[i >> 2]! |= (((word >> 14) & 1) | ((word >> 11) & 16)) << (i & 3)
   }
-  return { places: codePlaces(scratch.subarray(0, words.length), length), codes }
+  return codePlaces(scratch.subarray(0, words.length), length)
 }
 
 /** Returns the indices of a chunk's entries, which with SIMD are valid until its scratch memory is used again. */

@@ -77,7 +77,7 @@ def _thresholds(
 
 
 class Entries:
-    """The entries of any number of updates, decoded from the peer's `EntryTables`."""
+    """The entries of any number of updates, decoded from the peer's `callWithEntries`."""
 
     def __init__(self, layout: Layout, arrays: Arrays) -> None:
         words = arrays["entries"].int()
