@@ -41,7 +41,8 @@ for (const [name, kind, conversations] of [
       t.is(Object.keys(expected.gradients).length, step.state.tensors.length)
       const errors = errorsAgainst(expected, step)
       t.log(JSON.stringify({ compute, ...errors }))
-      t.true(errors.loss < 1e-4 && errors.gradient < 1e-4)
+      // The reference has float64. In float32, torch's cross-entropy on a CPU moves a gradient by 2e-4.
+      t.true(errors.loss < 1e-4 && errors.gradient < (compute === PYTORCH ? 5e-4 : 1e-4))
       t.deepEqual(step.examples.map(String).sort(), expected.examples.map(String).sort())
     }
   })
