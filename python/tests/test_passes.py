@@ -63,11 +63,12 @@ def reference(kind):
     return weights, *(torch.cat([each.detach().flatten() for each in part]) for part in (trained, [*gradients, loss]))
 
 
-def adapted(kind="llama", device=CPU, **lora):
+def adapted(kind="llama", device=CPU, packs=True, **lora):
     empty, plan = skeleton(KINDS[kind]), Plan(device, torch.float32, rows=4, tokens=89)
     lora = {"rank": 2, "alpha": 6, "layers": [layer["name"] for layer in linear_layers(empty)], **lora}
     model = AdaptedModel(with_weights(empty, reference(kind)[0], plan), plan, lora)
     model.parameters.copy_(reference(kind)[1])
+    model.passes.packs |= packs
     return model
 
 
@@ -81,7 +82,7 @@ class Recorder:
     """Stands in for CUDA's graphs, and for the clock: each way of computing takes the time that `seconds` gives it."""
 
     def __init__(self, monkeypatch):
-        self.seconds = {"eager": 1.0, "compiled": 0.8, "replayed": 0.5}
+        self.seconds = {"padded": 1.2, "packed": 1.0, "compiled": 0.8, "replayed": 0.5}
         self.now, self.recorded, self.replayed, self.compiled = 0.0, 0, 0, 0
         self.spoil = lambda: None
         monkeypatch.setattr(replay, "Recorder", lambda: self)
@@ -94,8 +95,10 @@ class Recorder:
 
     def watch(self, model):
         def tick(*_):
-            self.now += self.seconds["compiled" if model.tuning.way.startswith("compiled") else "eager"]
+            ways = [way for way in ("padded", "packed", "compiled") if way in f"padded {model.tuning.way}"]
+            self.now += self.seconds[ways[-1]]
 
+        assert model.passes.possible_attention
         model.base.register_forward_pre_hook(tick)
         return model
 
@@ -180,20 +183,26 @@ def steps(model, count, steps_left):
     for _ in range(count):
         reply = model.gradients(EXAMPLES, steps_left=steps_left)
         assert_as_peft(reply)
-    return reply
+    return reply | {"way": model.tuning.way}
 
 
 def test_a_replay_serves_other_examples_of_its_bucket(card):
     model, expected = card.watch(adapted(device=BUCKETS)), adapted()
     reply = steps(model, 2, 100)
-    assert (reply["way"], reply["rehearsedMs"]) == ("replayed", 1000)
+    assert (reply["way"], reply["rehearsedMs"]) == ("packed, replayed", 1000)
     others, before = drawn(50, 40, 30, 20, seed=1), card.replayed
     torch.testing.assert_close(model.gradients(others)["values"], expected.gradients(others)["values"])
     assert (card.replayed, card.recorded) == (before + 1, 1)
 
 
-def test_a_short_run_neither_records_nor_compiles(card):
-    assert steps(card.watch(adapted(device=BUCKETS)), 25, 5)["way"] == "eager"
+@pytest.mark.parametrize(("seconds", "way"), [(1.0, "packed, replayed"), (1.3, "replayed")])
+def test_a_gpu_packs_only_if_that_is_faster(card, seconds, way):
+    card.seconds["packed"] = seconds
+    assert steps(card.watch(adapted(device=BUCKETS, packs=False)), 3, 100)["way"] == way
+
+
+def test_a_short_run_rehearses_nothing(card):
+    assert steps(card.watch(adapted(device=BUCKETS, packs=False)), 25, 5)["way"] == "eager"
     assert (card.recorded, card.compiled) == (0, 0)
 
 
@@ -203,7 +212,7 @@ def test_a_replay_that_fails_its_rehearsal_is_never_used(card, fault):
     card.seconds["replayed"] = 1.1 if fault == "slower" else 0.5
     faults = {"gradient": lambda: model.adapter.pass_gradient.mul_(1.01), "loss": lambda: model.passes.loss.mul_(1.01)}
     card.spoil = (faults | {"slower": card.spoil, "error": lambda: 1 / 0})[fault]
-    assert steps(model, 5, 100)["way"] == "eager"
+    assert steps(model, 5, 100)["way"] == "packed"
     assert card.recorded == 1
 
 
@@ -211,12 +220,12 @@ def test_graphs_give_way_before_the_micro_batch_shrinks(card):
     model = card.watch(adapted(device=BUCKETS))
     steps(model, 2, 100)
     card.spoil = lambda: torch.empty(2**60)
-    assert (steps(model, 3, 100)["way"], model.plan.rows) == ("eager", 4)
+    assert (steps(model, 3, 100)["way"], model.plan.rows) == ("packed", 4)
 
 
 @pytest.mark.parametrize(
     ("fault", "way"),
-    [(None, "compiled and replayed"), ("slower", "replayed"), ("wrong", "replayed"), ("error", "replayed")],
+    [(None, "compiled, replayed"), ("slower", "replayed"), ("wrong", "replayed"), ("error", "replayed")],
 )
 def test_a_long_run_is_compiled_if_that_is_the_same_and_faster(card, monkeypatch, fault, way):
     model = card.watch(adapted(device=BUCKETS))
@@ -224,7 +233,7 @@ def test_a_long_run_is_compiled_if_that_is_the_same_and_faster(card, monkeypatch
     if fault in ("wrong", "error"):
         factor = {"wrong": lambda: 1.5, "error": lambda: 1 / 0}[fault]
         monkeypatch.setattr(torch, "compile", lambda own, **_: lambda x, **others: own(x * factor(), **others))
-    assert steps(model, tuning.TIMED_STEPS + 3, 10_000)["way"] == way
+    assert steps(model, tuning.TIMED_STEPS + 3, 10_000)["way"] == f"packed, {way}"
 
 
 SGD = {"kind": "sgd", "rate": 1, "momentum": 0, "nesterov": False, "weightDecay": 0.5}

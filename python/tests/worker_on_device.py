@@ -27,7 +27,7 @@ emu.rules.like_mps = True
 class Loaded:
     """Sends requests as murmur does. `factors` multiply the tensors whose names contain their keys."""
 
-    def __init__(self, device, factors=None, **options):
+    def __init__(self, device, factors=None, packs=True, **options):
         torch.manual_seed(0)
         self._folder = TemporaryDirectory()  # the worker may read the weights again
         empty, tensors = skeleton(CONFIG), {}
@@ -47,6 +47,7 @@ class Loaded:
         lora = {"rank": 4, "alpha": 4, "layers": [layer["name"] for layer in layers]}
         limits = {"threads": 1, "memory": {"free": 1e10, "used": 0}, "rows": 4, "tokens": 60}
         self.ask("load", config=CONFIG, tensors=tensors, lora=lora, loss_scale=RULES["lossScale"], **limits | options)
+        self.worker.model.passes.packs = packs
 
     def ask(self, task, values=b"", **fields):
         with pytest.MonkeyPatch.context() as patch:
@@ -90,6 +91,7 @@ def error(found, expected):
         (OLD, {"float16": False}, "float32", 1e-4),
         (OLD, {}, "float16", 0.005),
         (NEW, {}, "bfloat16", 0.05),
+        (NEW, {"packs": False}, "bfloat16", 0.05),
         (OLD, {"memory": {"free": 0, "used": 0, "limit": 4e5}}, "nf4", 0.4),
     ],
 )

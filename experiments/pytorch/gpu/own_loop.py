@@ -10,10 +10,11 @@ import sys
 import time
 from typing import Any
 
-import murmur_mesh
 import psutil
 import torch
 from inputs import DATA, TINY, WORK, llama
+
+import murmur_mesh
 
 BATCHES = {"small": (64, 16), "gpt2": (16, 1024), "1b": (8, 1024), "lora-8b": (4, 512)}
 WARM_STEPS = 5

@@ -60,7 +60,7 @@ class Pass:
         if limit is not None:
             limit = max(limit, longest)
             # Padding must not exceed the positions that the model has. A packed pass's filler counts none.
-            length = bucket(length) if is_packed else min(bucket(length), limit)
+            length = bucket(length) if is_packed else min(bucket(length, rows), limit)
             longest, scored = min(length, max(limit, bucket_step(length))), min(bucket(scored), rows * length)
         self.shape = Shape(rows, length, max(1, scored), len(examples), longest)
 
@@ -97,13 +97,18 @@ def _lengths(shape: Shape) -> list[int]:
     return [tokens, shape.scored, shape.scored, tokens, shape.examples + 2]
 
 
-def bucket_step(length: int) -> int:
-    """Returns the distance of the buckets near a length. Eight buckets for each doubling waste about 4%."""
-    return max(64, 1 << max(0, (length - 1).bit_length() - 4))
+def bucket_step(length: int, rows: int = 1) -> int:
+    """Returns the distance of the buckets near a row's length. Eight buckets for each doubling waste about 4%."""
+    return max(8, 64 // rows, 1 << max(0, (length - 1).bit_length() - 4))
 
 
-def bucket(length: int) -> int:
-    return length + -length % bucket_step(length)
+def bucket(length: int, rows: int = 1) -> int:
+    return length + -length % bucket_step(length, rows)
+
+
+def padding_share(examples: list[Json]) -> float:
+    sizes = [len(example["tokens"]) for example in examples]
+    return 1 - sum(sizes) / (len(sizes) * max(sizes))
 
 
 def micro_batches(examples: list[Json], most: int, is_packed: bool) -> Iterator[list[Json]]:

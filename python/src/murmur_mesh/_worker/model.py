@@ -41,7 +41,7 @@ class AdaptedModel:
         # The last value is for the loss, which JSON could not carry if it is not finite.
         self._result = torch.zeros(len(self.parameters) + 1 if plan.rows else 0, device=self._device)
         self.passes = Passes(base, plan, self.adapter)
-        self.tuning = Tuning(self.passes, blocks, plan.device)
+        self.tuning = Tuning(self.passes, blocks, plan)
         base.eval()
         for module in base.modules():
             # In evaluation mode, bitsandbytes may repack weights for a CPU kernel that has no backward pass.
@@ -102,9 +102,9 @@ class AdaptedModel:
             return total
 
         self.adapter.refresh()
-        with self.tuning.step(steps_left):
+        with self.tuning.step(examples if clip is None else examples[:1], steps_left):
             reply = self._within_memory(lambda: mean(examples) if clip is None else clipped(clip))
-        return reply | {"way": self.tuning.way, "rehearsedMs": 1000 * self.tuning.rehearsed_seconds}
+        return reply | {"rehearsedMs": 1000 * self.tuning.rehearsed_seconds}
 
     def evaluate(self, examples: list[Json], best: bool = False) -> Json:
         """Loss and accuracy; with `best`, then the most probable token in place of each trained one."""
@@ -112,7 +112,7 @@ class AdaptedModel:
         def measure() -> torch.Tensor:
             sums = torch.zeros(2, device=self._device)
             predicted: dict[int, torch.Tensor] = {}
-            for own in self.passes.of(examples, self.plan.rows * (SCORED_TOGETHER if self.passes.attention else 1)):
+            for own in self.passes.of(examples, self.plan.rows * SCORED_TOGETHER):
                 found = [sums[:0]]
                 for logits, targets in self._predict(own):
                     tokens = logits.argmax(1)

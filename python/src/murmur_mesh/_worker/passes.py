@@ -12,7 +12,7 @@ from torch.nn.functional import cross_entropy
 from . import Json
 from .adapter import Adapter
 from .batch_layout import Inputs, Pass, micro_batches, trained_tokens
-from .device import Plan, is_out_of_memory
+from .device import CPU, Plan, is_out_of_memory
 from .logits import Logits
 from .packed_attention import HAS_VARLEN, Kernel, PackedAttention
 from .rehearsal import Outcome, Rehearsal, observe
@@ -26,13 +26,19 @@ class Passes:
 
     def __init__(self, base: Any, plan: Plan, adapter: Adapter) -> None:
         self._base, self._plan, self._adapter = base, plan, adapter
+        self.packs = plan.device == CPU
+        """Whether examples are packed if the architecture allows it. On a GPU, a rehearsal decides that."""
         self.loss = torch.zeros((), device=plan.device.kind)
         """The sum of the trained tokens' losses."""
         self.weight = torch.ones_like(self.loss)
         """The factor on that sum, of which the gradient is taken."""
 
-    @cached_property
+    @property
     def attention(self) -> PackedAttention | None:
+        return self.possible_attention if self.packs else None
+
+    @cached_property
+    def possible_attention(self) -> PackedAttention | None:
         """The first kernel under which packed examples come out as padded ones do. Recurrent layers allow none."""
         plan = self._plan
         kernels: list[Kernel] = ["separate"]

@@ -10,14 +10,17 @@ from torch import Tensor
 TOLERANCES = {torch.float32: 1e-3, torch.float16: 0.02, torch.bfloat16: 0.1}
 """The relative difference of two gradients that rounding explains. Losses may differ by a tenth of it."""
 
+HOST_LIMITS = 0.05
+"""The host is the limit if it waits for the device during less than this share of a pass."""
+
 
 @dataclass(frozen=True)
 class Outcome:
     loss: float
     gradient: Tensor
     seconds: float
-    waited_seconds: float
-    """The part of `seconds` in which the host had queued everything, and only the device worked."""
+    host_limits: bool
+    """Whether the device had almost finished by the time the host had queued everything."""
 
 
 def observe(compute: Callable[[], object], loss: Tensor, gradient: Tensor) -> Outcome:
@@ -30,7 +33,7 @@ def observe(compute: Callable[[], object], loss: Tensor, gradient: Tensor) -> Ou
     queued = time.perf_counter()
     value = loss.item()
     ended = time.perf_counter()
-    return Outcome(value, gradient.clone(), ended - began, ended - queued)
+    return Outcome(value, gradient.clone(), ended - began, ended - queued < HOST_LIMITS * (ended - began))
 
 
 @dataclass(frozen=True)

@@ -16,9 +16,6 @@ COST = 3
 EXPECTED_GAINS = {"host": 0.5, "device": 0.02}
 """The share of a pass that a replay is expected to save, by who limits the pass. It decides only what is rehearsed."""
 
-HOST_LIMITS = 0.05
-"""The host is the limit if it waits for the device during less than this share of a pass."""
-
 
 class Recorder:
     """Records graphs that share their memory, which is safe since none keeps a result there."""
@@ -77,8 +74,7 @@ class Replays:
 
     def pays(self, own: Pass, eager: Outcome, rest: float) -> bool:
         """Whether a graph is expected to save more than it costs. The `rest` of the run is a multiple of its past."""
-        limit = "host" if eager.waited_seconds < HOST_LIMITS * eager.seconds else "device"
-        return self._seen[_bucket(own)] * rest * EXPECTED_GAINS[limit] > COST
+        return self._seen[_bucket(own)] * rest * EXPECTED_GAINS["host" if eager.host_limits else "device"] > COST
 
     def rehearse(self, own: Pass, eager: Outcome) -> Rehearsal:
         """Records a pass that has just been computed, and keeps the graph if its replay is the same and faster."""

@@ -1,18 +1,23 @@
-"""Runs training passes in the fastest way that has proven itself on this device: eager, replayed or compiled."""
+"""Runs training passes in the fastest way that has proven itself on this device: packed, replayed or compiled."""
 
 import time
 from collections import deque
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import islice
 from statistics import median
 
-from .batch_layout import Pass
+from . import Json
+from .batch_layout import Pass, micro_batches, padding_share, trained_tokens
 from .blocks import Blocks
-from .device import Device, is_out_of_memory
+from .device import Plan, is_out_of_memory
 from .passes import Passes
 from .rehearsal import Outcome, Rehearsal
 from .replay import Replays
+
+PACKING_PASSES = 5
+"""Packing is rehearsed if the rest of the run would compute the padding of so many passes."""
 
 COMPILING_SECONDS, COMPILING_GAIN = 60, 0.1
 """What compiling is expected to cost, and the share of a step that it saves. They decide only whether it is tried."""
@@ -24,9 +29,10 @@ TIMED_STEPS = 20
 class Tuning:
     """Whatever fails or differs in a rehearsal is dropped, and the eager pass goes on."""
 
-    def __init__(self, passes: Passes, blocks: Blocks, device: Device) -> None:
-        self._passes, self._blocks, self._device = passes, blocks, device
-        self._may_replay = self._may_compile = device.has_graphs
+    def __init__(self, passes: Passes, blocks: Blocks, plan: Plan) -> None:
+        self._passes, self._blocks, self._plan, self._device = passes, blocks, plan, plan.device
+        self._packing_step = 1
+        self._may_replay = self._may_compile = plan.device.has_graphs
         self._replays = self._new_replays()
         self._steps, self._steps_left = 0, 0.0
         self._step_seconds = deque[float](maxlen=TIMED_STEPS)
@@ -35,29 +41,28 @@ class Tuning:
 
     @property
     def way(self) -> str:
-        ways = {"compiled": self._blocks.are_compiled, "replayed": self._replays}
-        return " and ".join(name for name, is_on in ways.items() if is_on) or "eager"
+        ways = {"packed": self._passes.attention, "compiled": self._blocks.are_compiled, "replayed": self._replays}
+        return ", ".join(name for name, is_on in ways.items() if is_on) or "eager"
 
     @contextmanager
-    def step(self, steps_left: float) -> Iterator[None]:
-        """Surrounds all passes of a step."""
+    def step(self, examples: list[Json], steps_left: float) -> Iterator[None]:
+        """Surrounds all passes of a step, the first of which takes some of these `examples`."""
         self._steps, self._steps_left, self.rehearsed_seconds = self._steps + 1, steps_left, 0
         began = time.perf_counter()
+        for first in islice(micro_batches(examples, self._plan.rows, is_packed=True), 1):
+            self._rehearse_what_pays(first)
         yield
         self._step_seconds.append(time.perf_counter() - began - self.rehearsed_seconds)
 
     def train(self, own: Pass) -> None:
-        if self._compiling_pays():
-            self._may_compile = False
-            with self._rehearsing():
-                self.rehearse_compiled(own)
         try:
             self._train(own)
         except Exception as error:
             # A new length can make torch compile again, and fail only then.
             if not self._blocks.are_compiled or is_out_of_memory(error):
                 raise
-            self._switch(compiled=False)
+            self._blocks.are_compiled = False
+            self._forget_graphs()
             self._train(own)
 
     def give_up_graphs(self) -> bool:
@@ -66,22 +71,43 @@ class Tuning:
         self._may_replay, self._may_compile, self._replays = False, False, None
         return had_any
 
-    def rehearse_replay(self, own: Pass) -> Rehearsal:
+    def rehearse_replay(self, examples: list[Json]) -> Rehearsal:
         assert self._replays is not None
-        self._eager(own)
-        return self._replays.rehearse(own, self._passes.observe(partial(self._eager, own)))
+        return self._replays.rehearse(*self._time_eager(examples))
 
-    def rehearse_compiled(self, own: Pass) -> Rehearsal:
-        """Compares the fastest way without compiling and the fastest with it, and goes on with the better."""
-        usual, passes = self._fastest(own), False
-        self._switch(compiled=True)
+    def rehearse_packed(self, examples: list[Json]) -> Rehearsal:
+        return self._rehearse(examples, lambda is_on: setattr(self._passes, "packs", is_on))
+
+    def rehearse_compiled(self, examples: list[Json]) -> Rehearsal:
+        return self._rehearse(examples, lambda is_on: setattr(self._blocks, "are_compiled", is_on))
+
+    def _rehearse(self, examples: list[Json], turn: Callable[[bool], None]) -> Rehearsal:
+        """Compares the fastest pass without something and the fastest with it, and goes on with the better."""
+        usual, passes = self._fastest(examples), False
+        turn(True)
+        self._forget_graphs()
         try:
-            rehearsal = Rehearsal(usual, self._fastest(own))
+            rehearsal = Rehearsal(usual, self._fastest(examples))
             passes = rehearsal.passes
         finally:
             if not passes:
-                self._switch(compiled=False)
+                turn(False)
+                self._forget_graphs()
         return rehearsal
+
+    def _rehearse_what_pays(self, examples: list[Json]) -> None:
+        passes = self._passes
+        gain = self._steps_left * padding_share(examples)
+        if not passes.packs and self._steps >= self._packing_step and gain > PACKING_PASSES:
+            # One batch's times can mislead, so a run tries again whenever it has become ten times as long.
+            self._packing_step = 10 * self._steps
+            with self._rehearsing():
+                if passes.possible_attention:
+                    self.rehearse_packed(examples)
+        if self._compiling_pays():
+            self._may_compile = False
+            with self._rehearsing():
+                self.rehearse_compiled(examples)
 
     def _train(self, own: Pass) -> None:
         replays = self._replays
@@ -111,17 +137,24 @@ class Tuning:
             return eager
         return rehearsal.found if rehearsal.passes else eager
 
-    def _fastest(self, own: Pass) -> Outcome:
+    def _time_eager(self, examples: list[Json]) -> tuple[Pass, Outcome]:
+        """The first pass of a shape allocates memory, or compiles, so the second is timed."""
+        [own] = self._passes.of(examples, len(examples))
+        self._passes.weight.fill_(1 / trained_tokens(examples))
         self._eager(own)
-        return self._rehearse_replay(own, self._passes.observe(partial(self._eager, own)))
+        return own, self._passes.observe(partial(self._eager, own))
+
+    def _fastest(self, examples: list[Json]) -> Outcome:
+        own, eager = self._time_eager(examples)
+        return self._rehearse_replay(own, eager) if eager.host_limits else eager
 
     def _compiling_pays(self) -> bool:
         if not self._may_compile or len(self._step_seconds) < TIMED_STEPS:
             return False
         return COMPILING_GAIN * self._steps_left * median(self._step_seconds) > COMPILING_SECONDS
 
-    def _switch(self, compiled: bool) -> None:
-        self._blocks.are_compiled, self._replays = compiled, self._new_replays()
+    def _forget_graphs(self) -> None:
+        self._replays = self._new_replays()
         self._device.release_memory()
 
     def _new_replays(self) -> Replays | None:
@@ -130,8 +163,7 @@ class Tuning:
     @contextmanager
     def _rehearsing(self) -> Iterator[None]:
         began = time.perf_counter()
-        try:
+        # A machine may lack a compiler, for example. The pass is then computed as before.
+        with suppress(Exception):
             yield
-        except Exception:  # A machine may lack a compiler, for example. The pass is then computed as before.
-            self._device.release_memory()
         self.rehearsed_seconds += time.perf_counter() - began

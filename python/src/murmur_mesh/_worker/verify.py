@@ -12,10 +12,9 @@ import torch
 
 from . import Json
 from .architecture import linear_layers, skeleton
-from .batch_layout import Pass
 from .cut import stage_skeleton
 from .decoding import DecodingStage
-from .device import Device, Plan, dtype_for, find_device
+from .device import CPU, Device, Plan, dtype_for, find_device
 from .loading import with_weights
 from .model import AdaptedModel
 from .rehearsal import Rehearsal
@@ -138,6 +137,8 @@ def verify() -> Json:
     trials["sliding window"] = trial(whole, usual(rows=ROWS), "window")
     trials["mixture"] = trial(whole, usual(rows=ROWS), "mixture")
     trials["recurrent"] = trial(whole, usual(rows=ROWS), "recurrent")
+    if device != CPU:
+        trials["packed step"] = rehearse(reference_of("window"), usual(rows=ROWS), Tuning.rehearse_packed)
     if device.has_graphs:
         trials["replayed step"] = rehearse(reference_of("dense"), usual(rows=ROWS), Tuning.rehearse_replay)
         trials["compiled step"] = rehearse(reference_of("dense"), usual(rows=ROWS), Tuning.rehearse_compiled)
@@ -153,12 +154,15 @@ def described(error: Exception) -> str:
     return " ".join(str(error).split())[:300] or repr(error)
 
 
-def rehearse(reference: Reference, plan: Plan, way: Callable[[Tuning, Pass], Rehearsal]) -> Json:
+def rehearse(reference: Reference, plan: Plan, way: Callable[[Tuning, list[Json]], Rehearsal]) -> Json:
     """Reports a rehearsal like those of a run. Failing one is no fault, as training then goes on without that way."""
     try:
         model, examples = adapted(reference, plan)
-        [own] = model.passes.of(examples, ROWS)
-        rehearsal = way(model.tuning, own)
+        if way is Tuning.rehearse_packed and not model.passes.possible_attention:
+            return {"works": True, "found": "not used: no kernel gives packed examples the padded ones' gradient"}
+        model.passes.packs = way is not Tuning.rehearse_packed
+        mixed = [{key: each[: len(each) // i] for key, each in own.items()} for i, own in enumerate(examples, 1)]
+        rehearsal = way(model.tuning, mixed)
     except Exception as error:
         return {"works": True, "found": f"not used: {described(error)}"}
     usual, found = rehearsal.usual, rehearsal.found
