@@ -2,7 +2,7 @@ import type { TensorSpec } from '../../core/model/layout.ts'
 import type { AdapterSettings } from './adapter.ts'
 
 // The sum of two LoRAs is one LoRA with their ranks side by side. So a shared adapter and a site's expert are computed, served and
-// exported as one ordinary adapter, and no backend knows of experts.
+// exported as one ordinary adapter, and no graph knows of experts.
 
 type Tensors = readonly Pick<TensorSpec, 'name' | 'shape'>[]
 

@@ -32,7 +32,7 @@ export function updateSettingsOf(run: UpdateSettings): UpdateSettings {
 
 /**
  * Applies the settings to a step's gradient, before its optimizer reads it. Whole models, stages, slices and experts
- * all come here. Only a replica on WebGPU has its update in a graph instead: see `updateGraph`.
+ * all come here. Only replicas on a device do not: see `updateGraph` and `optimizerStep`.
  * @param summed the number of gradients of which `gradients` is the sum
  */
 export function prepareGradient(

@@ -1,4 +1,4 @@
-"""The process behind `murmur --backend pytorch`. It computes losses, gradients and logits; murmur does the rest.
+"""The process behind `murmur --backend pytorch`. It computes steps and logits, and murmur decides what to compute.
 
 The other side is src/compute/pytorch/.
 """
