@@ -46,6 +46,8 @@ export class OwnChange {
   #work: SparseWork
   /** Resolves when the trainer has taken the arithmetic on, or declined. */
   #offered: Promise<void> | undefined
+  /** The rebases under way. The work changes only between them, since two must not fold one range at once. */
+  readonly #rebasing = new Set<Promise<unknown>>()
   /** The state of each range, which is created at its first update. A site that trains alone needs none. */
   readonly #accounts = new Map<Range, Account>()
   readonly #numbering = new Semaphore(1)
@@ -106,7 +108,8 @@ export class OwnChange {
 
   #offer(): Promise<void> {
     this.#offered ??= DeviceWork.open(this.#c).then(
-      work => {
+      async work => {
+        while (this.#rebasing.size > 0) await Promise.allSettled(this.#rebasing)
         this.#work = work ?? this.#work
       },
       (error: unknown) => {
@@ -211,11 +214,15 @@ export class OwnChange {
    */
   rebase(range: Range): ReturnType<SparseWork['rebase']> {
     const account = this.#accounts.get(range)
-    return this.#work.rebase(range, {
+    const rebasing = this.#work.rebase(range, {
       discounts: account?.phase === 'training' ? account.outer.tensors.map(({ discount }) => discount) : undefined,
       // A clipped site retains nothing, since that would hide how far it pulls from the shared model.
       retained: account?.isClipped === false ? account.outer.tensors.map(({ retained }) => retained) : undefined,
     })
+    const forget = (): boolean => this.#rebasing.delete(rebasing)
+    this.#rebasing.add(rebasing)
+    rebasing.then(forget, forget)
+    return rebasing
   }
 
   #isUsual(range: Range, change: number): boolean {
