@@ -214,7 +214,7 @@ export function sparseWorkSuite(
     const site = await open()
     await site.train(changeOf('own'))
     await site.publish(() => ({}))
-    await site.rebase(retainsAll)
+    await site.rebase()
     site.shared.set(noise(LENGTH, 'another model'))
     await site.write('parameters', site.shared)
     site.work.forget()
