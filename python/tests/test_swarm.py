@@ -383,7 +383,9 @@ def test_a_ddp_site_is_one_peer(spawn, monkeypatch, algorithm):
     monkeypatch.setenv("GLOO_SOCKET_IFNAME", "lo")
     model = network(7)
     before = vector(model)
-    with murmur_mesh.start(model, None, settings=PATIENT | EAGER | {"averaging.algorithm": algorithm}, **LOCAL) as swarm:
+    with murmur_mesh.start(
+        model, None, settings=PATIENT | EAGER | {"averaging.algorithm": algorithm}, **LOCAL
+    ) as swarm:
         script = Path(__file__).with_name("ddp_site.py")
         ranks = [spawn(sys.executable, script, swarm.invitation, str(rank)) for rank in range(2)]
         until(lambda: swarm.exchanges > 0 or any(rank.poll() is not None for rank in ranks), swarm)

@@ -17,7 +17,9 @@ DEVICE = "cuda" if torch.cuda.is_available() else "cpu"
 
 class Trainer:
     def __init__(self, specs: list[dict[str, Any]]) -> None:
-        self.tensors = [torch.zeros(spec["shape"], dtype=getattr(torch, spec["dtype"]), device=DEVICE) for spec in specs]
+        self.tensors = [
+            torch.zeros(spec["shape"], dtype=getattr(torch, spec["dtype"]), device=DEVICE) for spec in specs
+        ]
         self.tensors = [
             each.to(memory_format=torch.channels_last) if each.dim() == 4 else each for each in self.tensors
         ]
