@@ -11,7 +11,6 @@ from murmur_mesh._tensors.moments import Moments
 from murmur_mesh._tensors.parameters import Parameters
 from murmur_mesh._tensors.sparse.work import SparseWork
 
-
 DEVICE = "cuda" if torch.cuda.is_available() else "cpu"
 
 
