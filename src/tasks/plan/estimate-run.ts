@@ -113,7 +113,10 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
   const measuringMs = (most: number): number =>
     batchMs * Math.ceil(Math.min(most, validationExamples ?? batch * evaluation.batches) / batch)
   const curveMs = measuringMs(batch * evaluation.batches)
-  const examples = Math.min(scoredExamples(run, tokensPerStep), validationExamples ?? batch * evaluation.batches)
+  const examples = Math.min(
+    scoredExamples(run, tokensPerStep, validationExamples),
+    validationExamples ?? batch * evaluation.batches,
+  )
   const reportMs = measuringMs(examples)
   const needs = { examples, waitMs: hasLongAnswers ? lingerMs({ specification: run }) : 0 }
   const { afterScores, inTraining } = spareShares(run, needs, { steps: computeMs, validation: curveMs })

@@ -36,11 +36,13 @@ const scoresOf = (run: RunSpecification): number => (runFeatures(run).siteExpert
 /**
  * Returns the most examples that the report measures. The starting model is scored before any step has been timed, so
  * the run's settings fix that number. Under a deadline, each second counts as one trained example.
+ * @param held the site's validation examples. A few are scored whole, as their user expects and chance weighs much.
  */
-export function scoredExamples(run: RunSpecification, tokensPerStep: number): number {
+export function scoredExamples(run: RunSpecification, tokensPerStep: number, held = Infinity): number {
   const { steps, tokens = 0, time, batch, evaluation } = run
   const trained = time ?? batch * (steps ?? tokens / Math.max(1, tokensPerStep))
-  return Math.max(batch * evaluation.batches, Math.round((SHARE.scores * trained) / (FORWARD * scoresOf(run))))
+  const least = batch * evaluation.batches
+  return Math.max(least, held <= 2 * least ? held : 0, Math.round((SHARE.scores * trained) / (FORWARD * scoresOf(run))))
 }
 
 /**

@@ -232,8 +232,8 @@ export class Scorecard implements SiteService {
 
   /** The most examples of a score. The final model gets those of the starting one, whichever session scored that. */
   get #examples(): number {
-    const { tokensPerStep } = this.#c.trainer.description
-    return this.scores.before?.count || scoredExamples(this.#init.specification, tokensPerStep)
+    const { tokensPerStep, validationExamples } = this.#c.trainer.description
+    return this.scores.before?.count || scoredExamples(this.#init.specification, tokensPerStep, validationExamples)
   }
 
   /** Returns an evaluation's foreign labels, if another site can have taught them to the model. */

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { MeasuringBudget } from '../../../../../src/peer/training/report/measuring-budget.ts'
+import { MeasuringBudget, scoredExamples } from '../../../../../src/peer/training/report/measuring-budget.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 
 /** A run of 10,000 steps of a second, whose first validation took four. */
@@ -61,4 +61,12 @@ test('candidates get ten seconds, and then half of the time', t => {
   t.is(budget.candidatePauseMs, 0)
   budget.charge('candidates', 4000)
   t.is(Math.round(budget.candidatePauseMs), 18 * 2000 - 1000)
+})
+
+test('a short run scores a small validation file whole, and the least of a larger one', t => {
+  const run = parseSpecification('{ steps: 60, batch: 4 }')
+  t.deepEqual(
+    [60, 65].map(held => scoredExamples(run, 100, held)),
+    [60, 32],
+  )
 })
