@@ -39,6 +39,7 @@ export type StandIns = [
   StandIn<typeof import('../../core/bytes/sha256.ts'), typeof import('./sha256.ts')>,
   StandIn<typeof import('../../core/threads/thread.ts'), typeof import('./thread.ts')>,
   StandIn<typeof import('../../compute/trainer/open-expert.ts'), typeof import('./open-expert.ts')>,
+  StandIn<typeof import('../../exchange/sparse/device-work.ts'), typeof import('./device-work.ts')>,
   StandIn<typeof import('../../compute/trainer/shard-trainer.ts'), typeof import('./shard-trainer.ts')>,
   StandIn<typeof import('../../compute/trainer/pytorch-replica.ts'), typeof import('./pytorch-replica.ts')>,
   StandIn<typeof import('../../exchange/power-sgd/summing-averager.ts'), typeof import('./summing-averager.ts')>,
