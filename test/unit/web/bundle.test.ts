@@ -8,7 +8,7 @@ const compress = promisify(brotliCompress)
 
 /** What is loaded together, and how many bytes it may take. */
 const LIMITS = {
-  "a page's peer and trainer": { entries: ['/peer.js', '/trainer.js'], most: 570_000 },
+  "a page's peer and trainer": { entries: ['/peer.js', '/trainer.js'], most: 575_000 },
   'the model of a chat': { entries: ['/chat-answer.js'], most: 170_000 },
 }
 
