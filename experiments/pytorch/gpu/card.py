@@ -1,10 +1,10 @@
 """Tries murmur on a GPU, with real commands on loopback, and prints a line of figures for each case.
 
-    DATA=<folder> python experiments/pytorch/gpu/card.py doctor first_hour feature:stages lora:8b:100:long:plain
+    python experiments/pytorch/gpu/card.py doctor first_hour feature:stages lora:8b:100:long:plain
 
-A case is a function below, followed by its arguments. DATA holds banking77/train.csv and tinyshakespeare.txt. MURMUR
-names the command, WORK a folder for bases, runs and logs, and TOKENIZER a copy of SmolLM2's tokenizer. With TINY=1,
-the cases run on a CPU with a tiny base.
+A case is a function below, followed by its arguments. Bases have random weights. MURMUR may name the command, WORK a
+folder for bases, runs and logs, and TOKENIZER a copy of SmolLM2's tokenizer. With TINY=1, the cases run on a CPU with
+a tiny base.
 """
 
 import json
@@ -15,7 +15,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from statistics import mean, median
 
-from inputs import TINY, base, intents, passages
+from inputs import TINY, base, examples
 from jobs import Figures, Job, murmur, python, say
 
 LOCAL = ["--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"]
@@ -59,7 +59,7 @@ def doctor() -> None:
 
 def first_hour() -> None:
     """The commands of the guide to backends, and then what users do with the result."""
-    a, b = intents("hour", 300)
+    a, b = examples("hour", 300)
     cap = ["--memory", "3GB"]
     say("first-hour", **swarm("hour", ["--base", base("135m"), "--data", a, *cap, "--steps", 60], ["--data", b, *cap]))
     commands: dict[str, list[object]] = {
@@ -95,7 +95,7 @@ def serve(directory: str) -> None:
 
 def feature(name: str) -> None:
     """Two sites with `stages`, an `expert`, `privacy`, `all-reduce`, or too little memory for more than `nf4`."""
-    a, b = intents(name, 3000 if name == "privacy" else 300)
+    a, b = examples(name, 3000 if name == "privacy" else 300)
     start = ["--base", base("1b" if name == "nf4" else "135m"), "--data", a, "--steps", 10 if name == "privacy" else 30]
     settings = {"stages": "stages=2", "expert": "adapter.expert=true", "all-reduce": "averaging.algorithm=all-reduce"}
     both = {"nf4": ["--memory", "3GB"], "privacy": ["--privacy", "epsilon=8,signal=0"]}.get(name, [])
@@ -108,7 +108,7 @@ def lora(size: str, count: str, *arms: str) -> None:
 
     PEFT's arms are the modes of peft_loop.py. Two sites share the card, so their limit is twice one's time.
     """
-    a, b = intents("short", 4000) if size == "135m" else passages("long", 2000)
+    a, b = examples(f"lora-{size}", 2000, "short" if size == "135m" else "long")
     start = ["--base", base(size), "--data", a, "--no-redact", "--steps"]
     for arm in arms:
         name = f"lora-{size}-{arm}"

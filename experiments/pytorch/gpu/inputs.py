@@ -1,15 +1,12 @@
 """The bases and examples of the GPU's cases. card.py names the environment variables."""
 
-import csv
 import json
 import os
 import random
 import tempfile
-from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-DATA = Path(os.environ["DATA"])
 WORK = Path(os.environ.get("WORK") or os.environ.setdefault("WORK", tempfile.mkdtemp(prefix="murmur-gpu-")))
 TOKENIZER = os.environ.get("TOKENIZER", "HuggingFaceTB/SmolLM2-135M-Instruct")
 TINY = bool(os.environ.get("TINY"))
@@ -21,6 +18,9 @@ SHAPES = {
     "8b": (4096, 32, 32, 8, 14336, 128256),
 }
 """Width, layers, heads, key-value heads, inner width and vocabulary of SmolLM2, Llama 3.2 and Llama 3.1."""
+
+CHARACTERS = {"short": (30, 150), "long": (500, 3400)}
+"""With the chat template, examples then have about 40 to 70 tokens, or 150 to 900."""
 
 
 def llama(size: str, device: str) -> Any:
@@ -49,27 +49,20 @@ def base(size: str) -> Path:
     return folder
 
 
-def write(name: str, pairs: Iterable[tuple[str, str]]) -> Path:
-    lines = (json.dumps({"prompt": prompt, "completion": completion}) + "\n" for prompt, completion in pairs)
-    (WORK / name).write_text("".join(lines))
-    return WORK / name
+def book() -> str:
+    files = sorted((Path(__file__).parents[3] / "texts/moby-dick").glob("*.txt"))
+    return "".join(file.read_text(encoding="utf-8") for file in files)
 
 
-def intents(name: str, count: int) -> list[Path]:
-    """Two sites' files of Banking77's questions, with other intents each. An example has about 55 tokens."""
-    with (DATA / "banking77/train.csv").open(newline="", encoding="utf-8") as file:
-        rows = [(row["text"], row["category"]) for row in csv.DictReader(file)]
-    names = sorted({intent for _, intent in rows})
-    random.Random(0).shuffle(rows)
-    return [write(f"{name}-{i}.jsonl", [row for row in rows if row[1] in names[i::2]][:count]) for i in range(2)]
+def examples(name: str, count: int, kind: str = "short") -> list[Path]:
+    """Two sites' files of passages, two thirds of which are the answer."""
+    text, draw = book(), random.Random(0)
 
+    def line() -> str:
+        at, size = draw.randrange(len(text) - 4000), draw.randrange(*CHARACTERS["short" if TINY else kind])
+        return json.dumps({"prompt": text[at : at + size // 3], "completion": text[at + size // 3 : at + size]}) + "\n"
 
-def passages(name: str, count: int) -> list[Path]:
-    """Two sites' files of Shakespeare. An example has about 150 to 900 tokens, two thirds of which are the answer."""
-    text, draw = (DATA / "tinyshakespeare.txt").read_text(), random.Random(0)
-
-    def passage() -> tuple[str, str]:
-        at, size = draw.randrange(len(text) - 3000), draw.randrange(400, 2700) // (8 if TINY else 1)
-        return text[at : at + size // 3], text[at + size // 3 : at + size]
-
-    return [write(f"{name}-{i}.jsonl", [passage() for _ in range(count)]) for i in range(2)]
+    files = [WORK / f"{name}-{site}.jsonl" for site in range(2)]
+    for file in files:
+        file.write_text("".join(line() for _ in range(count)))
+    return files

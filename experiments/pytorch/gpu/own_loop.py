@@ -12,7 +12,7 @@ from typing import Any
 
 import psutil
 import torch
-from inputs import DATA, TINY, WORK, llama
+from inputs import TINY, WORK, book, llama
 
 import murmur_mesh
 
@@ -21,7 +21,7 @@ WARM_STEPS = 5
 
 name, variant, steps, role = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4]
 device = "cuda" if torch.cuda.is_available() else "cpu"
-text = torch.tensor(list((DATA / "tinyshakespeare.txt").read_bytes()), device=device)
+text = torch.tensor(list(book().encode()), device=device)
 
 
 def build() -> Any:
