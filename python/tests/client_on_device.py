@@ -2,6 +2,7 @@
 
 import math
 import threading
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager, nullcontext
 from unittest.mock import Mock
 
@@ -18,9 +19,12 @@ from murmur_mesh._model.model import model_entries
 from murmur_mesh._model.roles import Roles
 from murmur_mesh._tensors import parameters as _parameters
 from murmur_mesh._tensors import streams, transfer
+from murmur_mesh._tensors.entry import Entry
 from murmur_mesh._tensors.moments import Moments
 from murmur_mesh._tensors.pooling import Pooling
 from murmur_mesh._tensors.ranks import Site
+from murmur_mesh._tensors.sparse import crossing
+from murmur_mesh._tensors.sparse.work import SparseWork
 
 STEPS = 30
 
@@ -193,6 +197,89 @@ def test_nan_is_found_a_step_late(monkeypatch):
         with pytest.raises(murmur_mesh.MurmurError, match="NaN or infinity at step 2"):
             train_on_card(swarm, model, optimizer)
         swarm._connection.stop()
+
+
+class SparseMatrix:
+    """Makes the peer's calls for one matrix, whose chunks are its rows. The model has moved by `change`."""
+
+    def __init__(self, change, moment=None):
+        self.weight, self.length = change.clone(), change.numel()
+        self.parameters = _parameters.Parameters([Entry("weight", lambda: self.weight)])
+        found = {} if moment is None else {(0, "second"): (moment, 1.0)}
+        self.work = SparseWork(self.parameters, lambda keys: {key: found[key] for key in keys if key in found})
+        rows, columns = change.shape
+        table = {"blocks": [[0, self.length, 0, columns, 0]], "statistics": [], "matrices": [0]}
+        rules = {"grid": 2**-21, "leastSelected": 2**-22, "mostSquares": 1e30, "jitter": 0.6}
+        self.call(
+            {"kind": "open", "room": 0, "ranges": [table], "chunkCounts": [rows]}
+            | {"rules": rules | {"momentShare": 1 / 2, "mostScaled": 2}},
+            chunks=np.int32([(row * columns, (row + 1) * columns) for row in range(rows)]),
+            sampled=np.int32([0]),
+            projection=np.float32([1]),
+        )
+
+    def call(self, fields, **arrays):
+        table, payload = {}, b""
+        for name, array in arrays.items():
+            table[name] = str(array.dtype), len(payload), array.size
+            payload += array.tobytes() + bytes(-array.nbytes % 16)
+        answer, result = self.work.answer(fields | {"arrays": table, "range": 0, "dither": 0.5}, memoryview(payload))
+        places = answer.get("arrays", {})
+        return {name: np.frombuffer(result, kind, count, at) for name, (kind, at, count) in places.items()}
+
+    def extract(self, most, rank, *, moments=False):
+        fields = {"kind": "extract", "slots": most, "sampled": self.length, "rank": rank, "moments": moments}
+        return self.call(fields, quotas=np.int32([most, self.length, rank]), phases=np.float32([0]))
+
+    def rebase(self):
+        tables = {name: np.int32([]) for name in ("chunks", "ends")}
+        tables |= {name: np.float32([]) for name in ("levels", "scales")}
+        fields = {"kind": "settle", "sent": 0, "addedFrom": 0}
+        self.call(fields, **tables, entries=np.int16([]), retained=np.float32([0]))
+
+
+@pytest.mark.parametrize(("most", "scale", "picked"), [(900, 1, 700), (500, 1, 500), (900, 0, 0)])
+def test_a_device_picks_the_same_entries_as_a_cpu(most, scale, picked):
+    imitate("cuda")
+    change = scale * torch.randn(90, 1000, generator=torch.Generator().manual_seed(0))
+    change[[0, 40, 41, 89]] = 0
+    on_cpu, on_device = (SparseMatrix(change.to(device)).extract(most, 700) for device in ("cpu", "emu"))
+    assert on_cpu["counts"].sum() == picked
+    np.testing.assert_array_equal(on_device.pop("entries")[:picked], on_cpu.pop("entries")[:picked])
+    np.testing.assert_equal(on_device, on_cpu)
+
+
+def test_a_read_waits_for_a_rebase_that_the_card_has_not_reached(monkeypatch):
+    card, matrix = Card(monkeypatch), SparseMatrix(torch.ones(4, 8).to("emu"))
+    matrix.parameters.read(0, 32)
+    matrix.extract(1, 1)
+    monkeypatch.setattr(transfer, "reached", Mock())  # The copies themselves do not queue behind the loop.
+    card.is_busy = True
+    matrix.rebase()
+    with ThreadPoolExecutor() as pool:
+        was_early = wait([read := pool.submit(matrix.parameters.read, 0, 32)], 0.5).done
+        card.catch_up()
+    assert not was_early
+    assert not read.result().any()
+
+
+def test_moments_that_an_optimizer_keeps_on_the_host_are_mixed():
+    imitate("cuda")
+    matrix = SparseMatrix(torch.ones(4, 8).to("emu"), moment := torch.ones(4, 8))
+    matrix.extract(1, 1, moments=True)
+    matrix.call({"kind": "mix"}, ratios=np.zeros(12, np.float32), means=np.full(12, 3, np.float32))
+    assert (moment == (1 + 3 * 3) / 2).all()
+
+
+def test_a_payload_that_finds_the_card_full_travels_at_the_end_of_the_step(monkeypatch):
+    imitate("cuda")
+    monkeypatch.setattr(crossing, "has_streams", lambda _: True)
+    monkeypatch.setattr(crossing, "pinned", lambda length, dtype: torch.empty(length, dtype=dtype))
+    monkeypatch.setattr(crossing, "upload_early", Mock(side_effect=torch.OutOfMemoryError))
+    staging = crossing.Staging(torch.device("emu", 0))
+    staged = staging.put(np.float32([1, 2]).data)
+    values = crossing.arrays_in(staging.upload(), staged, {"values": ("float32", 0, 2)})["values"]
+    assert (values.device.type, values.cpu().tolist()) == ("emu", [1, 2])
 
 
 def test_declared_state_returns_to_its_device(tmp_path):

@@ -73,6 +73,13 @@ def upload(values: Tensor, device: torch.device) -> Tensor:
     return _own(device).upload(values)
 
 
+def upload_early(values: Tensor, device: torch.device) -> tuple[Tensor, Event]:
+    """Copies pinned values from any thread, and waits for nothing. The loop's stream must wait for the event."""
+    stream = _own(device).stream
+    with _on(stream):
+        return values.to(device, non_blocking=True), reached(stream)
+
+
 class ReadOrder:
     """Lets the peer's thread read a model on a card while the loop's kernels run, without queuing behind them.
 

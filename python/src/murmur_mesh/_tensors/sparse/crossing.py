@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, partial
 from typing import Any, NamedTuple
 
@@ -9,7 +10,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from ..streams import ReadOrder, has_streams, pinned, reached
+from ..streams import has_streams, pinned, upload_early
 from ..transfer import HOST, Late
 
 BLOCK_BYTES = 2**24
@@ -28,13 +29,14 @@ class Staged(NamedTuple):
 class Staging:
     """Holds payloads until the step's end. A card gets each at once on our own stream, other devices all together."""
 
-    def __init__(self, device: torch.device, order: ReadOrder) -> None:
-        self._device, self._order = device, order
+    def __init__(self, device: torch.device) -> None:
+        self._device = device
         self._blocks: list[Tensor] = []
         self._used: list[int] = []
         self._arrived: torch.cuda.Event | None = None
 
     def put(self, payload: memoryview) -> Staged:
+        """It must not wait for the card, since the loop needs the caller's lock to end its step."""
         size, is_card = ALIGNMENT * (payload.nbytes // ALIGNMENT + 1), has_streams(self._device)
         if is_card or not self._blocks or self._used[-1] + size > len(self._blocks[-1]):
             room = max(size, BLOCK_BYTES)
@@ -46,19 +48,19 @@ class Staging:
         self._blocks[-1].numpy()[start : start + payload.nbytes] = np.frombuffer(payload, np.uint8)
         self._used[-1] += size
         if is_card:
-            with self._order.reading(()):
-                self._blocks[-1] = self._blocks[-1].to(self._device, non_blocking=True)
-                self._arrived = reached(torch.cuda.current_stream(self._device))
+            # At the peak of a step the card may be full. The block then travels once the activations are gone.
+            with suppress(torch.cuda.OutOfMemoryError):
+                self._blocks[-1], self._arrived = upload_early(self._blocks[-1], self._device)
         return Staged(len(self._blocks) - 1, start)
 
     def upload(self) -> list[Tensor]:
-        if self._arrived is None:
-            return [block[:size].to(self._device) for block, size in zip(self._blocks, self._used, strict=True)]
-        loop = torch.cuda.current_stream(self._device)
-        loop.wait_event(self._arrived)
-        for block in self._blocks:
-            block.record_stream(loop)  # Else the next payload could take its memory before the loop has used it.
-        return self._blocks
+        if self._arrived is not None:
+            loop = torch.cuda.current_stream(self._device)
+            loop.wait_event(self._arrived)
+            for block in self._blocks:
+                if not block.is_cpu:
+                    block.record_stream(loop)  # Else the next payload could take its memory too early.
+        return [block[:size].to(self._device) for block, size in zip(self._blocks, self._used, strict=True)]
 
 
 def arrays_in(blocks: Sequence[Tensor], staged: Staged, table: Mapping[str, tuple[str, int, int]]) -> dict[str, Tensor]:

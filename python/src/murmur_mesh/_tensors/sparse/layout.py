@@ -12,6 +12,7 @@ from numpy.typing import ArrayLike, NDArray
 from torch import Tensor
 
 from ..parameters import Piece
+from ..transfer import move
 
 # Blocks are padded with zeros to whole tiles. A table with an entry for each tile then takes a number of each block or
 # tensor to all of its values.
@@ -128,7 +129,9 @@ class Layout:
         self.statistics = self.table(_joined([np.arange(at, at + end - start) for at, (start, end, *_) in statistics]))
 
     def table(self, indices: ArrayLike) -> Tensor:
-        return torch.from_numpy(np.array(indices, np.int32)).to(self.device)
+        """Some are made between two steps, where a plain copy would make the loop wait for its card."""
+        values = torch.from_numpy(np.array(indices, np.int32))
+        return move({0: values}, lambda _: self.device)[0].view(values.shape)
 
     def zeros(self, *shape: int) -> Tensor:
         return torch.zeros(shape, dtype=torch.float32, device=self.device)

@@ -58,7 +58,8 @@ class SecondMoments:
                 if targets:
                     biases = [found[index][1] for index, _, _ in section.parts if index in found]
                     torch._foreach_mul_(targets, [share * bias for bias in biases])
-                    torch._foreach_add_(targets, own, alpha=1 - share)
+                    # Paged and offloading optimizers keep their moments on the host.
+                    torch._foreach_add_(targets, [each.to(layout.device) for each in own], alpha=1 - share)
                     torch._foreach_copy_(own, targets)
         return [(index, "second") for index in found]
 

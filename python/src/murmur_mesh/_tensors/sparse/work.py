@@ -54,7 +54,7 @@ class SparseWork:
         self._device = parameters.pieces[0].tensor().device
         self._accounts: list[Account] = []
         self._calls: list[_Call] = []
-        self._staging = self._new_staging()
+        self._staging = Staging(self._device)
         self._has_failed = False
         self._lock = threading.Lock()
 
@@ -85,7 +85,7 @@ class SparseWork:
         if not self._calls:
             return None
         with self._lock:
-            taken, self._calls, self._staging = Calls(self._calls, self._staging), [], self._new_staging()
+            taken, self._calls, self._staging = Calls(self._calls, self._staging), [], Staging(self._device)
         return taken
 
     def run(self, taken: Calls, *, moves: bool = True) -> Changed:
@@ -108,10 +108,7 @@ class SparseWork:
     def close(self) -> None:
         """Frees the state, and drops the calls of a peer that has ended."""
         with self._lock:
-            self._accounts, self._calls, self._staging = [], [], self._new_staging()
-
-    def _new_staging(self) -> Staging:
-        return Staging(self._device, self._parameters.order)
+            self._accounts, self._calls, self._staging = [], [], Staging(self._device)
 
     @torch.inference_mode()
     def _do(self, calls: list[_Call], staging: Staging, changed: Changed, *, moves: bool) -> list[Callable[[], Answer]]:
@@ -139,6 +136,8 @@ class SparseWork:
                         account.move()
                         changed.pieces.extend(account.weights.pieces)
             results.append(result)
+        if changed.pieces or changed.moments:
+            self._parameters.order.mark()  # Else a read by the peer could overtake the kernels that are still queued.
         return batch.download(results)
 
     def _open(self, call: Mapping[str, Any], arrays: Arrays) -> bool:
