@@ -23,9 +23,17 @@ const TEMPORARY_COPIES = 3
  */
 const PIECE_BYTES = 16
 
+/**
+ * The further bytes for each parameter when a loop computes `sparse` on a CPU: four for its copy of the shared model,
+ * and about two for the ranges under way. Its unsent change takes the place of the peer's.
+ */
+const LOOP_BYTES = 6
+
 interface NeedInit {
   specification: Pick<RunSpecification, 'averaging' | 'checkpoint'>
   layout: ParameterLayout
+  /** Whether the loop would do the arithmetic of `sparse` in host memory. @default false */
+  computesOnCpu?: boolean
   /** The free memory and disk space, in bytes. */
   free: { memory: number; disk: number }
 }
@@ -46,7 +54,8 @@ export class MemoryNeed {
     this.#init = init
     const { length, shards } = init.layout
     const piece = Math.min(length, shardsPerPiece(shards) * shards[0]!.length)
-    this.add(rulesOf(init.specification).isReplicated ? sparseBytes(length) : PIECE_BYTES * piece)
+    const inLoop = init.computesOnCpu ? LOOP_BYTES * length : 0
+    this.add(rulesOf(init.specification).isReplicated ? sparseBytes(length) + inLoop : PIECE_BYTES * piece)
   }
 
   /** Counts further bytes. @throws MurmurError `USAGE` before `announce`, if the need exceeds the free memory */

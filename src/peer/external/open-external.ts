@@ -113,6 +113,7 @@ export async function openExternal(
   const need = new MemoryNeed(telemetry, {
     specification,
     layout,
+    computesOnCpu: trainer.queueSparse !== undefined && trainer.backend === 'pytorch cpu',
     free: { memory: obtainableMemory(), disk: await freeDisk(root) },
   })
   const host = new ExternalHost(

@@ -11,13 +11,14 @@ const specification = parseSpecification('averaging: { algorithm: sparse }')
 
 test('a peer states what 7 B parameters need, and refuses them on a small machine', t => {
   const events: TelemetryEvent[] = []
-  const need = (memory: number) =>
+  const need = (memory: number, computesOnCpu = false) =>
     new MemoryNeed(
       { record: event => void events.push(event) },
-      { specification, layout, free: { memory, disk: 1e11 } },
+      { specification, layout, computesOnCpu, free: { memory, disk: 1e11 } },
     )
   t.throws(() => need(32e9), { code: 'USAGE', message: /needs at least 46 GB .* 32 GB are free.*pairwise/ })
   t.throws(() => need(50e9).add(5e9), { message: /at least 51 GB/ })
+  t.throws(() => need(50e9, true), { message: /at least 88 GB/ })
   need(50e9).announce()
   t.like(events, [
     { detail: 'this peer needs about 46.2 GB of memory and up to 140 GB of disk' },
