@@ -1,6 +1,8 @@
+import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import type { ShardLink, StagePace } from '../../core/model/shard-host.ts'
 import { runThread } from '../../core/threads/thread.ts'
 import { type CallPort, ThreadCalls } from '../../core/threads/thread-calls.ts'
+import { handOver } from '../../core/threads/thread-values.ts'
 import { type Arena, createArena } from '../../core/vectors/arena.ts'
 import type { GradientReducer } from '../../core/vectors/parameters.ts'
 import { type BuildTrainerInit, buildTrainer } from './build-trainer.ts'
@@ -43,7 +45,7 @@ function serveTrainer(main: ThreadCalls<MainCalls>, trainer: Trainer) {
   const methods = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(trainer))).flatMap(
     ([name, { value }]) => (name !== 'constructor' && typeof value === 'function' ? [[name, value.bind(trainer)]] : []),
   )
-  if (trainer.workSparse) methods.push(['workSparse', trainer.workSparse])
+  if (trainer.workSparse) methods.push(['workSparse', withoutGarbage(trainer.workSparse)])
   main.serve(Object.fromEntries(methods))
   const reduce: GradientReducer = (gradient, step) => main.call('reduce', gradient, step)
   main.serve<Partial<TrainerCalls>>({
@@ -69,6 +71,15 @@ function serveTrainer(main: ThreadCalls<MainCalls>, trainer: Trainer) {
     stage: stage && placeOf(stage),
     slice: slice && { ...placeOf(slice), layers: slice.layers },
     hasExpert: Boolean(expert),
+  }
+}
+
+/** Leaves none of a call's megabytes in this thread, where they would set off a full collection every few steps. */
+function withoutGarbage(work: NonNullable<Trainer['workSparse']>): typeof work {
+  return async call => {
+    const { fields, bytes } = await work(call)
+    freeBytes(call.bytes)
+    return { fields, bytes: handOver(bytes) }
   }
 }
 

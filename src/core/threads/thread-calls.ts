@@ -39,6 +39,7 @@ interface ThreadCallsInit {
  *
  * - A signal asks the method to stop. The call still settles as the method does, so its vectors are free by then.
  * - A function is a listener. It returns nothing, and hears the method's calls in order, until the method has settled.
+ * - Bytes that `handOver` has marked may move, which leaves them empty here.
  */
 export class ThreadCalls<Api = unknown> {
   readonly #port: CallPort
@@ -71,7 +72,7 @@ export class ThreadCalls<Api = unknown> {
    */
   call<Name extends keyof Api & string>(method: Name, ...args: ArgumentsOf<Api[Name]>): ResultOf<Api[Name]> {
     const id = this.#nextId++
-    const { packed, signals, listeners } = pack(args, this.#init.arena)
+    const { packed, signals, listeners, moved } = pack(args, this.#init.arena)
     const call = { ...Promise.withResolvers<unknown>(), listeners }
     const cancel = (): void => this.#port.postMessage({ type: 'cancel', id })
     const forget = (): void => {
@@ -82,7 +83,7 @@ export class ThreadCalls<Api = unknown> {
     try {
       if (this.#failure) throw this.#failure
       this.#pending.set(id, call)
-      this.#port.postMessage({ type: 'call', id, method, args: packed })
+      this.#port.postMessage({ type: 'call', id, method, args: packed }, moved)
       for (const signal of signals) signal.addEventListener('abort', cancel)
       if (signals.some(({ aborted }) => aborted)) cancel()
     } catch (error) {
@@ -124,7 +125,8 @@ export class ThreadCalls<Api = unknown> {
         this.#port.postMessage({ type: 'event', id, index, args: pack(heard, arena).packed })
     try {
       const result = await this.#methods[method]!(...unpack(args, arena, { signal: () => stop.signal, listener }))
-      this.#port.postMessage({ type: 'reply', id, result: pack([result], arena).packed })
+      const { packed, moved } = pack([result], arena)
+      this.#port.postMessage({ type: 'reply', id, result: packed }, moved)
     } catch (error) {
       this.#port.postMessage({ type: 'error', id, error: errorToData(error, code) })
     }

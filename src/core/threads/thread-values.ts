@@ -1,3 +1,4 @@
+import { ownBuffer } from '../bytes/raw-bytes.ts'
 import type { Arena } from '../vectors/arena.ts'
 
 type Key = string | number
@@ -20,11 +21,23 @@ export type Packed = [values: unknown[], ...references: Reference[]]
 
 export type Listener = (...args: unknown[]) => void
 
+const handedOver = new WeakSet<Uint8Array>()
+
+/**
+ * Marks bytes that their owner needs no more once they are sent. If they have a buffer of their own, it then moves to
+ * the other thread, where a clone would cost a copy and leave garbage.
+ */
+export function handOver(bytes: Uint8Array): Uint8Array {
+  handedOver.add(bytes)
+  return bytes
+}
+
 /** Finds references among the values and in their fields at any depth, but not in arrays, which may be long. */
 export function pack(values: readonly unknown[], arena: Arena | undefined) {
   const packed: Packed = [[]]
   const signals: AbortSignal[] = []
   const listeners: Listener[] = []
+  const moved: ArrayBuffer[] = []
   const strip = (value: unknown, ...path: Key[]): unknown => {
     const found = packed.length
     if (typeof value === 'function') packed.push(['listener', listeners.push(value as Listener) - 1, ...path])
@@ -36,6 +49,10 @@ export function pack(values: readonly unknown[], arena: Arena | undefined) {
       const vector = value as Float32Array<SharedArrayBuffer>
       const isInArena = arena && arena.locate(vector) !== vector
       packed.push(['vector', isInArena ? null : vector.buffer, vector.byteOffset, vector.length, ...path])
+    } else if (value instanceof Uint8Array) {
+      const buffer = handedOver.has(value) && ownBuffer(value)
+      if (buffer) moved.push(buffer)
+      return value
     } else if (Object.prototype.toString.call(value) !== '[object Object]') return value
     else {
       const fields = Object.entries(value!).map(([key, field]) => [key, strip(field, ...path, key)])
@@ -44,7 +61,7 @@ export function pack(values: readonly unknown[], arena: Arena | undefined) {
     return undefined
   }
   packed[0] = values.map((value, i) => strip(value, i))
-  return { packed, signals, listeners }
+  return { packed, signals, listeners, moved }
 }
 
 /** @param call makes the stand-ins for the caller's signals and listeners */

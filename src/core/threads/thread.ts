@@ -5,7 +5,8 @@ import { setNativeEnvironment } from '../machine/native-environment.ts'
 
 /** One end of the channel between a thread and the one that started it. */
 export interface ThreadPort<Sent, Received> {
-  postMessage(message: Sent): void
+  /** @param moved buffers in the message that go to the other thread, and are empty here afterwards */
+  postMessage(message: Sent, moved?: ArrayBuffer[]): void
   /** Adds a listener. One that is added in the first turn of the event loop misses no message. */
   onMessage(listener: (message: Received) => void): void
 }
@@ -53,7 +54,7 @@ export function startThread<Sent, Received>(_name: string, caller: string, data:
   worker.once('exit', code => resolve({ how: `ended with code ${code}` }))
   return {
     ended,
-    postMessage: message => worker.postMessage(message),
+    postMessage: (message, moved) => worker.postMessage(message, moved),
     onMessage: listener => saveCompiled(worker.on('message', listener)),
     keepingAlive(promise) {
       worker.ref()
@@ -70,7 +71,7 @@ export function runThread<Data, Sent, Received>(
   const port = parentPort
   if (!port) return
   const own: ThreadPort<Sent, Received> = {
-    postMessage: message => port.postMessage(message),
+    postMessage: (message, moved) => port.postMessage(message, moved),
     onMessage: listener => saveCompiled(port.on('message', listener)),
   }
   void task(own, workerData as Data)

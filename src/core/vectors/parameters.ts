@@ -59,7 +59,8 @@ export interface ParameterHost {
   addMoments?: ((offset: number, delta: Moments) => Promise<void>) | undefined
   /**
    * Does arithmetic of `sparse` averaging where the parameters lie: between two steps, and in the order of the calls.
-   * Only `exchange/sparse/device-work.ts` knows what the calls mean. Their bytes must stay unchanged until the answer.
+   * Only `exchange/sparse/device-work.ts` knows what the calls mean. Their bytes must stay unchanged until the answer,
+   * and the caller may free them then, as it may the answer's.
    * @default the peer computes on snapshots
    */
   workSparse?: ((call: SparseCall) => Promise<SparseCall>) | undefined

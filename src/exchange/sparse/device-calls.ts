@@ -1,7 +1,8 @@
 import * as z from 'zod'
 import { copyBytes, unsharedCopy } from '../../core/bytes/copy-bytes.ts'
-import { rawBytes } from '../../core/bytes/raw-bytes.ts'
+import { freeBytes, rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { handOver } from '../../core/threads/thread-values.ts'
 import type { SparseCall } from '../../core/vectors/parameters.ts'
 
 // The form of the calls between `DeviceWork` and python/src/murmur_mesh/_tensors/sparse/. The bytes of a call or an
@@ -15,7 +16,7 @@ const ALIGNMENT = 16
 const typeOf = (array: Sendable): string => (array instanceof Float32Array ? 'float32' : 'int32')
 
 /**
- * Builds a call. One that has a single array holds no copy of it.
+ * Builds a call, whose bytes serve only once. One that has just a vector in shared memory holds no copy of it.
  * @param words the length of a further array, `entries`, which the caller fills in place
  */
 export function callOf(
@@ -29,14 +30,14 @@ export function callOf(
     each.at = length
     length += ALIGNMENT * Math.ceil(each.array.byteLength / ALIGNMENT)
   }
-  const isSingle = given.length === 1 && words === undefined
+  const isSingle = given.length === 1 && words === undefined && !(given[0]!.array.buffer instanceof ArrayBuffer)
   const bytes = isSingle ? rawBytes(given[0]!.array) : new Uint8Array(length + 2 * (words ?? 0))
   if (!isSingle) for (const { array, at } of given) copyBytes(bytes, at, rawBytes(array))
   const table = Object.fromEntries(given.map(({ name, array, at }) => [name, [typeOf(array), at, array.length]]))
   // PyTorch has no arithmetic on unsigned 16-bit integers, so it gets their bits as signed ones.
   if (words !== undefined) table.entries = ['int16', length, words]
   const entries = words ? new Uint16Array(bytes.buffer, length, words) : new Uint16Array()
-  return { fields: { ...fields, arrays: table }, bytes, entries }
+  return { fields: { ...fields, arrays: table }, bytes: handOver(bytes), entries }
 }
 
 const fieldsSchema = z.object({
@@ -65,6 +66,11 @@ export class Answer {
     if (parsed.data.error) throw new MurmurError({ code: 'TRAINER_FAILED', message: parsed.data.error })
     this.fields = parsed.data
     this.#bytes = bytes.byteOffset % 4 === 0 ? bytes : unsharedCopy(bytes)
+  }
+
+  /** Frees the arrays now. Left to the garbage collector, they would set off a full collection every few steps. */
+  free(): void {
+    freeBytes(this.#bytes)
   }
 
   has(name: string): boolean {

@@ -1,3 +1,4 @@
+import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
 import { type SparseCall, sharedFloats } from '../../core/vectors/parameters.ts'
 import { allFinite } from '../../core/vectors/vector.ts'
@@ -54,7 +55,7 @@ class Account {
   /** The subtraction that travels with the next rebase. */
   sent: Sent | undefined
   /** The latest selection, until its subtraction has left. */
-  words: PickedWords = new Map()
+  picked: { words: PickedWords; answer: Answer } | undefined
   withMoments = false
   ownSums: OwnSums | undefined
   /** The directions from which the device's pairs of singular vectors were made. */
@@ -199,6 +200,7 @@ export class DeviceWork implements SparseWork {
 
   async #call(call: SparseCall): Promise<Answer> {
     const answer = new Answer(await this.#c.parameters.workSparse!(call))
+    freeBytes(call.bytes)
     this.#c.onSpent(answer.fields.ms, this.#device)
     return answer
   }
@@ -258,7 +260,7 @@ export class DeviceWork implements SparseWork {
     const call = callOf({ ...fields, ...bounds, range: range.index, dither: random.next() }, { ...arrays, ...tables })
     const answer = await this.#call(call)
     const { words, ...selection } = await readSelection(range, answer, { slots, scratch: this.#places, clock })
-    this.#accounts[range.index]!.words = words
+    this.#accounts[range.index]!.picked = { words, answer }
     return { answer, selection }
   }
 
@@ -276,9 +278,15 @@ export class DeviceWork implements SparseWork {
       statistics: this.#statistics(range),
     }
     const fields = { kind: 'settle', range: range.index, dither: random.next() }
-    const settled = { sent: sent && { ...sent, words: account.words }, arrivals, discounts: rebase?.discounts }
-    if (sent) account.words = new Map()
+    const picked = sent && account.picked
+    const settled = {
+      sent: sent && { ...sent, words: picked?.words ?? new Map() },
+      arrivals,
+      discounts: rebase?.discounts,
+    }
+    if (sent) account.picked = undefined
     const call = await callWithEntries(range, { fields, arrays: base }, settled, { clock, simd: sum.simd })
+    picked?.answer.free()
     const moved = this.#call(call).then(answer => {
       onMeasured(range, sampleSumsOf(range, answer), sent?.steps)
       // The step at whose end the trainer has answered is reported by now, as it was not when `snapshot` named its step.

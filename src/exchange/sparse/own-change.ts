@@ -1,4 +1,5 @@
 import { warn } from '../../core/events/telemetry.ts'
+import { collectSeldom } from '../../core/machine/external-memory.ts'
 import { lowerMedian } from '../../core/math/median.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
 import { type DeviceComponents, DeviceWork } from './device-work.ts'
@@ -65,6 +66,8 @@ export class OwnChange {
       onSpent: (ms, device) => components.schedule.onTrainerWork(ms, device !== 'cpu'),
     }
     this.#work = new HostWork(this.#c)
+    // Such a trainer holds its model in another process.
+    if (components.parameters.workSparse) collectSeldom()
   }
 
   /** What the publisher may ask of the arithmetic directly. */

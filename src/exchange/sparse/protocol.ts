@@ -173,9 +173,10 @@ export async function receiveUpdate(
 }
 
 export function sendBytes(channel: Channel, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
-  // The chunks are copies, because a channel may hold on to what it is given, or free it.
+  // The chunks are copies, unless the channel makes its own, because it may hold on to them, or free them.
   function* copies(): Generator<Uint8Array> {
-    for (let at = 0; at < bytes.length; at += WRITE_BYTES) yield bytes.slice(at, at + WRITE_BYTES)
+    for (let at = 0; at < bytes.length; at += WRITE_BYTES)
+      yield bytes[channel.copiesChunks ? 'subarray' : 'slice'](at, at + WRITE_BYTES)
   }
   return channel.sendBulk(copies(), signal)
 }

@@ -14,7 +14,7 @@ export function startThread<Sent, Received>(name: string, _caller: string, data:
   worker.postMessage(data)
   return {
     ended,
-    postMessage: message => worker.postMessage(message),
+    postMessage: (message, transfer = []) => worker.postMessage(message, { transfer }),
     onMessage: listener => worker.addEventListener('message', ({ data }) => listener(data)),
     keepingAlive: promise => promise,
     terminate: async () => {
@@ -34,7 +34,7 @@ export function runThread<Data, Sent, Received>(
   // Without this, an unhandled rejection would show only in this thread's console.
   addEventListener('unhandledrejection', ({ reason }) => reportError(reason))
   const own: ThreadPort<Sent, Received> = {
-    postMessage: message => postMessage(message),
+    postMessage: (message, transfer = []) => postMessage(message, { transfer }),
     onMessage: listener => addEventListener('message', ({ data }) => listener(data)),
   }
   addEventListener('message', ({ data }) => void task(own, data), { once: true })

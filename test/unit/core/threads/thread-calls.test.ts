@@ -3,10 +3,11 @@ import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import test, { type ExecutionContext } from 'ava'
 import { MurmurError } from '../../../../src/core/errors.ts'
 import { type CallPort, ThreadCalls } from '../../../../src/core/threads/thread-calls.ts'
+import { handOver } from '../../../../src/core/threads/thread-values.ts'
 import { createArena, simdFor } from '../../../../src/core/vectors/arena.ts'
 
 const portOf = (port: MessagePort): CallPort => ({
-  postMessage: message => port.postMessage(message),
+  postMessage: (message, moved) => port.postMessage(message, moved),
   onMessage: listener => port.on('message', listener),
 })
 
@@ -33,6 +34,16 @@ test('vectors of the arena stay in place and can use SIMD, in fields of argument
   t.deepEqual([hasSimd, [...first], filled.byteOffset], [true, [3, 3], first.byteOffset])
   t.truthy(simdFor(1, first, filled))
   t.is(moments.first, first)
+})
+
+test('bytes that are handed over move both ways, unless their buffer holds more', async t => {
+  const answer = Uint8Array.of(7, 8)
+  const { calls } = connect(t, { swap: (given: object) => ({ given, answer: handOver(answer) }) })
+  const [moved, kept, whole] = [Uint8Array.of(1, 2), Uint8Array.of(3), Uint8Array.of(4, 5)]
+  const given = { moved: handOver(moved), kept, part: handOver(whole.subarray(1)) }
+  const expected = structuredClone({ given, answer })
+  t.deepEqual(await calls.call('swap', given), expected)
+  t.deepEqual([moved.length, answer.length, kept.length, whole.length], [0, 0, 1, 2])
 })
 
 test('data arrives unchanged, even if it looks like a reference', async t => {
