@@ -10,6 +10,9 @@ const DECODED: Record<string, string> = {
   'peer/external/tensor-list': 'TensorList',
 }
 
+/** The calls between a peer and its own PyTorch process, which never leave the machine. */
+const LOCAL_CALLS = 'exchange/sparse/device-calls'
+
 /** The fields of all messages that a peer reads, by the file of their schema, such as `peer/transfer/witnesses`. */
 export function findMessages(program: ts.Program, source: string): Map<string, Set<string>> {
   const checker = program.getTypeChecker()
@@ -42,7 +45,10 @@ export function findMessages(program: ts.Program, source: string): Map<string, S
     const isDecoded = isNamed && DECODED[nameOf(node)] === node.name.getText()
     // Rounds also carry fields as bare numbers. In `exchange`, only settings are no messages, and those are strict objects.
     const isExchanged =
-      ts.isCallExpression(node) && node.expression.getText() === 'z.object' && nameOf(node).startsWith('exchange/')
+      ts.isCallExpression(node) &&
+      node.expression.getText() === 'z.object' &&
+      nameOf(node).startsWith('exchange/') &&
+      nameOf(node) !== LOCAL_CALLS
     const schema = isDecoded || isExchanged ? node : ts.isCallExpression(node) ? schemaOf(node) : undefined
     const output = schema && checker.getTypeAtLocation(schema).getProperty('_output')
     if (output) add(checker.getTypeOfSymbol(output))
