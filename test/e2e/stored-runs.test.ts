@@ -6,7 +6,7 @@ import { parseInvitation } from '../../src/run/access/invitation.ts'
 import { fixIdentity } from '../support/fixed-identity.ts'
 import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
-import { fileHash, ggufWeightsHash, someLogits } from '../support/stored-values.ts'
+import { ggufWeightsHash, someLogits, unmarkedHash } from '../support/stored-values.ts'
 
 /** What release 54f69a79 computed. */
 interface Pinned {
@@ -113,7 +113,7 @@ for (const [run, { logits, safetensors, gguf }] of Object.entries(pins)) {
       t.true(Math.max(...logits.map((logit, i) => Math.abs(logit - found[i]!))) < 1e-4)
       if (!gguf) return
       await murmur('export', run, '--huggingface', 'out')
-      t.is(safetensors, await fileHash('out/model.safetensors'))
+      t.is(safetensors, await unmarkedHash('out/model.safetensors'))
       await murmur('quantize', run, '-o', 'out.gguf')
       t.is(gguf, await ggufWeightsHash('out.gguf'))
     },
@@ -234,7 +234,11 @@ for (const [stored, ...command] of [
     await enter(t, '205f1de3')
     const trained = await text('chat/compare/alone/events.jsonl')
     const found = (await objects(...command)).at(-1)
-    t.true(covers(found, JSON.parse(await text(stored))), JSON.stringify(found))
+    // Shares now have a score interval, which is wider.
+    const expected = JSON.parse(await text(stored), (_, value) =>
+      value?.metric === 'exactMatch' ? { arm: value.arm, model: value.model, mean: value.mean } : value,
+    )
+    t.true(covers(found, expected), JSON.stringify(found))
     t.is(await text('chat/compare/alone/events.jsonl'), trained)
   })
 }

@@ -30,9 +30,19 @@ export async function someLogits(path: string, from?: string[]): Promise<number[
   return some
 }
 
-export async function fileHash(path: string): Promise<string> {
+/** Of a safetensors file as it is without the mark of its audience, which the pinned files lack. */
+export async function unmarkedHash(path: string): Promise<string> {
+  const bytes = await readFile(path)
+  const end = 8 + bytes.readUInt32LE(0)
+  const json = bytes
+    .toString('utf8', 8, end)
+    .trimEnd()
+    .replace(/,"murmuration\.shared_with":"\w+"/, '')
+  const header = json.padEnd(8 * Math.ceil(json.length / 8))
   return createHash('sha256')
-    .update(await readFile(path))
+    .update(Uint32Array.of(header.length, 0))
+    .update(header)
+    .update(bytes.subarray(end))
     .digest('hex')
 }
 
