@@ -13,6 +13,9 @@ interface ConfirmInit extends Answers, Pick<DataRecord, 'fingerprint'> {
   isUnattended?: boolean | undefined
 }
 
+/** The item which says that `--no-redact` has been given in a directory. */
+const KEPT_DETAILS = 'kept details'
+
 /** Fills in `keepsDetails`. Call it before a directory's stored choice is merged in, which answers nothing new. */
 export const withOwnAnswer = <Init extends Answers & Pick<SiteData, 'reading'>>(init: Init): Init => ({
   ...init,
@@ -30,22 +33,28 @@ export async function confirmExposure(
   init: ConfirmInit,
 ): Promise<() => Promise<void>> {
   const record = await readConsent(directory)
-  const keepsDetails = init.keepsDetails && !(init.isUnattended && record.isStored)
   const { audience, inFiles = [] } = exposure
+  const fileItems = itemsOf({ audience, inFiles })
+  // Users repeat their commands, so a flag that has answered before covers only what a question has shown since.
+  const isRepeated = init.isUnattended ? record.isStored : record.has(KEPT_DETAILS)
+  const wereShown = !init.isUnattended && fileItems.every(item => record.has(item) || record.wasShown(item))
+  const keepsDetails = init.keepsDetails && (!isRepeated || wereShown)
   const isOutAlready = !record.isStored && inFiles.length > 0 && (await hasSharedFiles(directory, init.fingerprint))
   const asked = isOutAlready ? { ...exposure, inFiles: [] } : exposure
   const questions = openQuestions(asked, { ...init, keepsDetails, wasAgreed: record.has })
   const ofFiles = questions.find(({ flag }) => flag === '--redact')
-  if (ofFiles && init.isUnattended && record.isStored) {
-    await record.propose(itemsOf({ audience, inFiles }), ofFiles.situation)
+  if (ofFiles && isRepeated) await record.propose(fileItems, ofFiles.situation)
+  if (ofFiles && isRepeated && init.keepsDetails && !init.isUnattended)
+    ofFiles.situation += ' The earlier --no-redact does not cover them, but the next one will.'
+  if (ofFiles && isRepeated && init.isUnattended) {
     ofFiles.situation += ` The earlier answer does not cover them, but \`murmur accept ${directory}\` does.`
     delete ofFiles.otherwise
   }
   if (questions.length > 0) throw answerNeeded(...questions)
   return async () => {
     await dropPending(directory)
-    const items = itemsOf(exposure).filter(item => !record.has(item))
-    // An answer that has met no detail is stored too, or else a service's flag would cover the first ones to come.
-    if (items.length > 0 || (keepsDetails && !record.isStored)) await record.agree(items)
+    // An answer that has met no detail is stored too, or else a repeated flag would cover the first ones to come.
+    const items = [...itemsOf(exposure), ...(keepsDetails ? [KEPT_DETAILS] : [])].filter(item => !record.has(item))
+    if (items.length > 0) await record.agree(items)
   }
 }

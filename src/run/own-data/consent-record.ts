@@ -17,9 +17,11 @@ export interface ConsentRecord {
   /** Whether the directory has any answer stored. */
   isStored: boolean
   has(item: string): boolean
+  /** Whether the last question that is still open has shown the user this item. */
+  wasShown(item: string): boolean
   /** Adds items. @throws MurmurError `STORAGE_FAILED` */
   agree(items: readonly string[]): Promise<void>
-  /** Notes items of which nobody is there to be asked, for `acceptPending`. @throws MurmurError `STORAGE_FAILED` */
+  /** Notes the items of a question, for `wasShown` and `acceptPending`. @throws MurmurError `STORAGE_FAILED` */
   propose(items: readonly string[], question: string): Promise<void>
 }
 
@@ -32,12 +34,14 @@ export async function readConsent(directory: string): Promise<ConsentRecord> {
   const stored = await readStored('consent', fileOf(directory), contents)
   const salt = stored?.salt ?? randomBytes(16).toString('hex')
   const agreed = new Set(stored?.agreed)
+  const shown = new Set((await readStored('consent', pendingOf(directory), contents))?.agreed)
   const hashOf = (item: string): string => shortHash(salt + item)
   const write = (path: string, items: readonly string[], question?: string): Promise<void> =>
     writeStored('consent', path, { salt, agreed: [...agreed.union(new Set(items.map(hashOf)))], question }, 0o600)
   return {
     isStored: stored !== undefined,
     has: item => agreed.has(hashOf(item)),
+    wasShown: item => shown.has(hashOf(item)),
     agree: items => write(fileOf(directory), items),
     propose: (items, question) => write(pendingOf(directory), items, question),
   }

@@ -29,6 +29,18 @@ test("a service's --no-redact answers once, and `accept` agrees only to what was
   t.is(await acceptPending(root), undefined)
 })
 
+test('a repeated --no-redact covers only the details that a question has shown', async t => {
+  const root = folderWith({})
+  const start = async (...values: string[]) =>
+    await (await confirmExposure(root, exposing(values), { keepsDetails: true }))()
+  await start('a')
+  await start('a')
+  await t.throwsAsync(start('a', 'b'), asks(/new personal details: 1 e-mail.*earlier --no-redact.*add --no-redact$/))
+  await t.throwsAsync(start('a', 'b', 'c'), asks(/new personal details: 2 e-mail/))
+  await t.notThrowsAsync(start('a', 'b', 'c'))
+  t.false(hasPending(root))
+})
+
 test('an answer about files does not cover settings, and one about a base no wider audience', async t => {
   const root = folderWith({})
   const { inFiles = [] } = exposing(['a'])
