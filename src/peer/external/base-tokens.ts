@@ -1,5 +1,5 @@
-import { open } from 'node:fs/promises'
 import { tokenTexts } from '../../compute/data/tokenizers/tokenizer-json.ts'
+import { withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
 import { readGgufHeader } from '../../pretrained/gguf/gguf-header.ts'
 import { PREFIX } from '../../pretrained/gguf/gguf-tokens.ts'
 
@@ -11,8 +11,7 @@ const LARGEST_VOCABULARY = 8 * 1024 * 1024
  * for other GGUF files, because llama.cpp spells some tokens differently from transformers.
  */
 export async function baseTokens(path: string): Promise<string[] | undefined> {
-  await using file = await open(path, 'r')
-  const json = (await readGgufHeader(file, path)).metadata.get(`${PREFIX}murmur.json`)
+  const json = (await withGgufFile(path, file => readGgufHeader(file, path))).metadata.get(`${PREFIX}murmur.json`)
   if (typeof json !== 'string') return undefined
   const tokens = Array.from(tokenTexts(JSON.parse(json)), text => text ?? '')
   return Buffer.byteLength(JSON.stringify(tokens)) > LARGEST_VOCABULARY ? undefined : tokens
