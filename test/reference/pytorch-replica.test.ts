@@ -118,6 +118,21 @@ withPython("exchanges change the device's vectors as they change the engine's, a
   for (const [i, expected] of found[1]!.entries()) t.true(relativeError(found[0]![i]!, expected) < 0.01, `${i}`)
 })
 
+withPython('a snapshot that follows the moments waits for no step, and misses no delta', async t => {
+  const [torch] = (await open(t, plain, 'pytorch')) as [Trainer]
+  const [first, second, values, later] = [1, 2, 3, 4].map(() => sharedFloats(torch.layout.length))
+  await losses(torch, 1)
+  await torch.readMoments!(0, { first: first!, second: second! })
+  t.deepEqual(await requestsOf(() => torch.snapshot(0, values!)), [])
+  t.deepEqual(values, (await torch.save()).parameters)
+  for (const change of [() => torch.apply(0, first!, 1), () => losses(torch, 2)]) {
+    await torch.readMoments!(0, { first: first!, second: second! })
+    await change()
+    await torch.snapshot(0, later!)
+    t.deepEqual(later, (await torch.save()).parameters)
+  }
+})
+
 withPython('under all-reduce the gradient crosses, but an unchanged adapter is not sent again', async t => {
   const [torch] = (await open(t, { ...plain, averaging: { algorithm: 'all-reduce' } }, 'pytorch')) as [Trainer]
   const bytes = 4 * torch.layout.length

@@ -20,6 +20,7 @@ import { poolingAt } from '../optim/pooling.ts'
 import type { Replica, ReplicaVectors, UpdateInit } from '../replica/replica.ts'
 import type { ReplicaMoments } from '../replica/replica-moments.ts'
 import { BoundaryTasks } from './boundary-tasks.ts'
+import { EarlySnapshot } from './early-snapshot.ts'
 import { SteadyParameters } from './steady-parameters.ts'
 import type {
   EvaluateInit,
@@ -76,6 +77,7 @@ export class LocalTrainer implements Trainer {
   readonly #c: LocalTrainerComponents
   readonly #init: LocalTrainerInit
   readonly #boundary = new BoundaryTasks()
+  readonly #early = new EarlySnapshot()
   readonly #batches: PreparedBatches
   readonly #validation: ValidationSet
   #saved: ReplicaVectors | undefined
@@ -261,7 +263,11 @@ export class LocalTrainer implements Trainer {
 
   peek(offset: number, length: number, read: (values: Float32Array) => void): Stamp | undefined {
     this.#requireRange(offset, length)
-    return this.#boundary.isEmpty ? this.steady?.peek(offset, length, read) : undefined
+    if (!this.#boundary.isEmpty) return undefined
+    const early = this.#early.find(offset, length, this.#step)
+    if (!early) return this.steady?.peek(offset, length, read)
+    read(early)
+    return { step: this.#step }
   }
 
   async snapshot(offset: number, into: Float32Array<SharedArrayBuffer>, signal?: AbortSignal): Promise<Stamp> {
@@ -310,7 +316,15 @@ export class LocalTrainer implements Trainer {
   }
 
   readMoments(offset: number, into: Moments): Promise<boolean> {
-    return this.#atBoundary(() => this.#c.moments?.read(offset, into, this.#optimizerAge) ?? false)
+    return this.#atBoundary(async () => {
+      const { moments, replica } = this.#c
+      const found = (await moments?.read(offset, into, this.#optimizerAge)) ?? false
+      // Only exchanges between partners read the first moment.
+      const { length } = into.first
+      if (length > 0 && replica.changes !== undefined)
+        await this.#early.take(replica, { offset, length, step: this.#step })
+      return found
+    })
   }
 
   mixMoments(offset: number, partner: Moments, shares: MomentShares): Promise<void> {
@@ -471,7 +485,10 @@ export class LocalTrainer implements Trainer {
     if (this.#closing) {
       return Promise.reject(new MurmurError({ code: 'TRAINER_FAILED', message: 'The trainer is closed' }))
     }
-    const result = this.#boundary.add(task)
+    const result = this.#boundary.add(() => {
+      this.#early.drop()
+      return task()
+    })
     if (!this.#running || this.#c.replica.isWaiting) void this.#boundary.drain()
     return result
   }
