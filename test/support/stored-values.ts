@@ -30,7 +30,7 @@ export async function someLogits(path: string, from?: string[]): Promise<number[
   return some
 }
 
-/** Of a safetensors file as it is without the mark of its audience, which the pinned files lack. */
+/** Hashes a safetensors file as it is without the mark of its audience, which the pinned files lack. */
 export async function unmarkedHash(path: string): Promise<string> {
   const bytes = await readFile(path)
   const end = 8 + bytes.readUInt32LE(0)
