@@ -1,3 +1,4 @@
+import type { Account } from './account.ts'
 import type { SiteDelivery } from './delivery.ts'
 
 export type MissingReason =
@@ -113,6 +114,8 @@ export interface ReportedSite extends SiteScores {
   missing: MissingReason | null
   /** How much of the site's training reached the shared model. Set only under `sparse`. */
   delivery?: SiteDelivery | undefined
+  /** Where the site's time went, and how much of its work is in the model. Absent if it did not train. */
+  account?: Account | undefined
 }
 
 /** A stage, slice, expert or trunk of a split model, as the run ended. */
