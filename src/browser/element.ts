@@ -53,6 +53,7 @@ export function icon(name: string): SVGSVGElement {
   return svg
 }
 
-export const iconAddress = (name: string) => `/browser/icons.svg#${name}`
+/** The server puts the icons into each page, so that one can still be shown when the server has gone. */
+export const iconAddress = (name: string) => `#icon-${name}`
 
 export const SVG = 'http://www.w3.org/2000/svg'

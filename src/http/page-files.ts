@@ -84,7 +84,7 @@ async function prepare(source: string, files: ReadonlyMap<string, string>): Prom
   const text = await readFile(source, 'utf8')
   if (extension === '.ts') return { text: withoutTypes(text), headers }
   if (extension !== '.html') return { text, headers }
-  const html = await withModules(withEntry(text, files), files)
+  const html = await withModules(withEntry(await withIcons(text), files), files)
   return { text: html, headers: { ...headers, 'content-security-policy': contentSecurityPolicy(html) } }
 }
 
@@ -97,6 +97,13 @@ function withoutTypes(source: string): string {
   } finally {
     process.emitWarning = emitWarning
   }
+}
+
+/** Puts the icons into a page. A browser asks for their file again whenever an icon changes, even if the server has gone. */
+async function withIcons(html: string): Promise<string> {
+  const symbols = (await readFile(join(BROWSER, 'icons.svg'), 'utf8')).match(/<symbol .*<\/symbol>/g)!
+  const icons = `<svg hidden>${symbols.join('').replaceAll(' id="', ' id="icon-')}</svg>`
+  return html.replaceAll('/browser/icons.svg#', '#icon-').replace('</body>', `${icons}$&`)
 }
 
 /** Points a page at its entry script. A built page has .js files in place of .ts. */
