@@ -100,14 +100,21 @@ export async function readDeparture(path: string | undefined): Promise<string | 
   return await (await import('../../tasks/rounds/site-states.ts')).departureText(path)
 }
 
-/** The runs of a directory that has more than one; undefined for anything else. @throws MurmurError `STORAGE_FAILED` */
-export async function severalRuns(
+/** Returns the runs that are recorded in a place, or undefined for an invitation. */
+export async function runsAt(
   { clock }: Pick<CommandContext, 'clock'>,
   where: string,
 ): Promise<RunsDirectory | undefined> {
-  if (await isInvitation(where)) return undefined
-  const directory = new RunsDirectory({ clock }, where)
-  return (await directory.runs()).length > 1 ? directory : undefined
+  return (await isInvitation(where)) ? undefined : new RunsDirectory({ clock }, where)
+}
+
+/** The runs of a directory that has more than one; undefined for anything else. @throws MurmurError `STORAGE_FAILED` */
+export async function severalRuns(
+  context: Pick<CommandContext, 'clock'>,
+  where: string,
+): Promise<RunsDirectory | undefined> {
+  const directory = await runsAt(context, where)
+  return directory && (await directory.runs()).length > 1 ? directory : undefined
 }
 
 /**

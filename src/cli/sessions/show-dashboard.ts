@@ -1,10 +1,9 @@
 import { once } from 'node:events'
-import { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
-import { findEventFiles } from '../../dashboard/sources/find-event-files.ts'
+import { recordingOf } from '../../dashboard/runs/runs-directory.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
 import type { Health } from '../../http/probes.ts'
 import type { CommandContext } from '../terminal/context.ts'
-import { openSource, placeToShow, readRounds, severalRuns } from './open-source.ts'
+import { openSource, placeToShow, readRounds, runsAt } from './open-source.ts'
 import { serveDashboard } from './serve-dashboard.ts'
 
 interface ShowDashboardInit {
@@ -27,7 +26,10 @@ export async function showDashboard(
   interrupt.describeStop('closing connections')
   await using resources = new AsyncDisposableStack()
   const where = await placeToShow(context, given)
-  const several = await severalRuns(context, where)
+  const runs = await runsAt(context, where)
+  const found = (await runs?.runs()) ?? []
+  const several = found.length > 1 ? runs : undefined
+  let recording = found[0] && recordingOf(found[0])
   let opened = new AsyncDisposableStack()
   resources.defer(() => opened.disposeAsync())
   const first = several ? undefined : await openSource(context, where, opened, waitTimeout)
@@ -40,21 +42,23 @@ export async function showDashboard(
   output.result({ type: 'dashboard', url, port, remoteUrl }, () => url)
   if (remoteUrl) output.line(`From other machines: ${remoteUrl}`)
   output.line('Press Ctrl-C to stop')
-  const runs = new RunsDirectory(context, where)
   const look = async (shown: Source, path: string): Promise<void> => {
-    if ((await runs.runs()).length > 1) {
+    const [run, another] = await runs!.runs().catch(() => [])
+    // A source reads no further once its folder is gone, so records that come back are opened anew.
+    if (!run) recording = undefined
+    if (another) {
       source = undefined
-      await show({ runs })
+      await show({ runs: runs! })
       return await opened.disposeAsync()
     }
-    // The next round takes over the directory, with records of its own.
     const rounds = await readRounds(path)
     shown.rounds = rounds?.table
-    const run = rounds && (await findEventFiles(path)).find(({ folder }) => folder === '')?.run
-    if (!run || run === shown.run) return
+    // The next round takes over the directory with records of its own, and so does a run that replaces a deleted one.
+    if (!run || recordingOf(run) === recording) return
     await using next = new AsyncDisposableStack()
     source = (await openSource(context, path, next)).source
-    source.rounds = rounds.table
+    source.rounds = rounds?.table
+    recording = recordingOf(run)
     await show({ source })
     await opened.disposeAsync()
     opened = next.move()

@@ -33,7 +33,7 @@ export function questionsOf(state: PageState): Questions {
   const isTold = phase === 'following' && connection === 'open'
   const poll = { subject: '', version: undefined, everyMs: isUnread ? FIRST_RUN_MS : RUN_MS, ask: api.run }
   if (!run || isUnread) return { run: poll }
-  const records = [run.run, run.mode, run.revision, run.indexed === 1].join()
+  const records = [run.run, run.from, run.mode, run.revision, run.indexed === 1].join()
   const at = wantedMoment(state)
   return {
     run: isTold ? undefined : poll,

@@ -14,6 +14,10 @@ export interface PeerDigest {
   readonly validationLoss: number | undefined
   /** Whether the peer ended its run in order. A killed one has no time to record that. */
   readonly stopped: boolean
+  /** Whether its last session reached the end of the run, which early stopping or the organizer may have set. */
+  readonly hasResult: boolean
+  /** The share of the run that it last reported as done; undefined if these lines have none. */
+  readonly done: number | undefined
   /** Ids of the peers that these lines name, this one included: others may have recorded elsewhere. */
   readonly peers: ReadonlySet<string>
 }
@@ -56,13 +60,19 @@ function digestOf(first: Recorded, lines: readonly string[], path: string): Omit
   const latest: { [Type in Recorded['type']]?: Extract<Recorded, { type: Type }> } = {}
   let progress: Pick<StepEvent, 'step' | 'tokens' | 'swarmTokens'> | undefined
   let to = first.time
+  let hasRestarted = false
+  let hasResult = false
   for (const event of eventsOf(lines, path)) {
     to = Math.max(to, event.time)
     Object.assign(latest, { [event.type]: latest[event.type] ?? event })
     progress ??= event.type === 'step' ? event : event.type === 'state' ? event.resumed : undefined
+    hasRestarted ||= event.type === 'state' && event.state === 'starting'
+    hasResult ||= event.type === 'result' && !hasRestarted && !latest.step
     if (latest.step && latest.evaluation) break
   }
   const { step, evaluation, state } = latest
+  // A report of progress may lie many steps back, so its line is searched for, and the lines between are not parsed.
+  const reported = parseEvent(lines.find(line => line.includes('"type":"progress"')) ?? '', path)
   return {
     from: first.time,
     to,
@@ -71,6 +81,8 @@ function digestOf(first: Recorded, lines: readonly string[], path: string): Omit
     swarmTokens: progress?.swarmTokens ?? progress?.tokens ?? 0,
     validationLoss: Number.isFinite(evaluation?.loss) ? evaluation?.loss : undefined,
     stopped: state?.state === 'stopped' && state.time >= (step?.time ?? 0),
+    hasResult,
+    done: reported?.type === 'progress' ? reported.done : undefined,
   }
 }
 

@@ -2,7 +2,7 @@ import { basename, resolve } from 'node:path'
 import { dataUnit } from '../../core/events/data-unit.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { RunList, RunState, RunSummary } from '../api/runs.ts'
-import { fileSize } from '../sources/event-file.ts'
+import { fileStatus } from '../sources/event-file.ts'
 import { type EventFile, findEventFiles } from '../sources/find-event-files.ts'
 import { readShownSpecification, type ShownSpecification } from '../sources/shown-specification.ts'
 import { commonFolder, filesOf, folderOf, groupRecords, type PeerRecords } from './group-records.ts'
@@ -19,6 +19,9 @@ export interface RecordedRun {
   readonly specification: ShownSpecification | undefined
 }
 
+/** Tells a run from one that later takes over its folder, even with the same settings, and so with the same id. */
+export const recordingOf = ({ summary }: RecordedRun): string => `${summary.run} ${summary.from}`
+
 /** Milliseconds for which a list holds, and how many times as long as it took: looking takes 5% of the time at most. */
 const FRESH_MS = 2000
 const FRESH_TIMES = 20
@@ -26,11 +29,11 @@ const FRESH_TIMES = 20
 /** A run in which nothing was recorded for this many milliseconds is over. */
 const OVER_MS = 60_000
 
-/** The runs that are recorded in a directory and below. Reads the ends of each record, and again only those that grew. */
+/** The runs that are recorded in a directory and below. Reads the ends of each record, and again only those that changed. */
 export class RunsDirectory {
   readonly #clock: Clock
   readonly #path: string
-  readonly #digests = new Map<string, { size: number; digest: PeerDigest | undefined }>()
+  readonly #digests = new Map<string, { version: string; digest: PeerDigest | undefined }>()
   readonly #specifications = new Map<string, ShownSpecification | undefined>()
   #looking: Promise<readonly RecordedRun[]> | undefined
   #freshUntil = Number.POSITIVE_INFINITY
@@ -78,12 +81,19 @@ export class RunsDirectory {
   }
 
   async #digestOf(path: string): Promise<PeerDigest | undefined> {
-    const size = await fileSize(path)
+    const { size = 0, mtimeMs } = (await fileStatus(path)) ?? {}
+    const version = `${size} ${mtimeMs}`
     const known = this.#digests.get(path)
-    if (known?.size === size) return known.digest
+    if (known?.version === version) return known.digest
     const latest = await readPeerDigest(path, size)
-    const digest = latest && { ...latest, peers: new Set([...latest.peers, ...(known?.digest?.peers ?? [])]) }
-    this.#digests.set(path, { size, digest })
+    // A file that begins at another time is another run's, whose folder has taken the place of the known one.
+    const earlier = known?.digest?.from === latest?.from ? known?.digest : undefined
+    const digest = latest && {
+      ...latest,
+      done: latest.done ?? earlier?.done,
+      peers: new Set([...latest.peers, ...(earlier?.peers ?? [])]),
+    }
+    this.#digests.set(path, { version, digest })
     return digest
   }
 
@@ -112,12 +122,13 @@ export class RunsDirectory {
     const step = specification?.stages || specification?.slices ? Math.min(furthest, steps ?? Infinity) : furthest
     const [made, length] =
       tokens === undefined ? [step, steps] : [Math.max(...digests.map(({ swarmTokens }) => swarmTokens)), tokens]
+    const reported = digests.flatMap(({ done }) => done ?? [])
     const summary = {
       from: Math.min(...digests.map(({ from }) => from)),
       to: Math.max(...digests.map(({ to }) => to)),
       step,
       totalSteps: steps === undefined ? null : Math.max(steps, step),
-      done: length === undefined ? null : Math.min(1, made / length),
+      done: length !== undefined ? Math.min(1, made / length) : reported.length > 0 ? Math.max(...reported) : null,
     }
     return {
       id,
@@ -136,8 +147,7 @@ export class RunsDirectory {
   #stateOf(digests: readonly PeerDigest[], { done }: { done: number | null }): RunState {
     const now = this.#clock.date()
     if (digests.some(({ stopped, to }) => !stopped && now - to < OVER_MS)) return 'live'
-    const complete = done === null ? digests.every(({ stopped }) => stopped) : done === 1
-    return complete ? 'finished' : 'interrupted'
+    return done === 1 || digests.some(({ hasResult }) => hasResult) ? 'finished' : 'interrupted'
   }
 
   /** Reads a run's specification as it stands in its file, so that one that another version wrote is shown too. */

@@ -8,7 +8,7 @@ import { addPage } from '../../http/page-route.ts'
 import type { RunRecord } from '../api/runs.ts'
 import { Recent } from '../runs/recent.ts'
 import { RunCurves } from '../runs/run-curves.ts'
-import type { RecordedRun, RunsDirectory } from '../runs/runs-directory.ts'
+import { type RecordedRun, type RunsDirectory, recordingOf } from '../runs/runs-directory.ts'
 import { RunDirectorySource } from '../sources/run-directory-source.ts'
 import { recordQuery } from './query.ts'
 import { newRoutes } from './routes.ts'
@@ -59,7 +59,7 @@ export class RunsService {
     const run = await this.#components.runs.run(id)
     if (!run) return unknownRun(c, id)
     // Another run may be recorded in the same folder later.
-    const known = this.#curves.get(`${run.summary.from} ${id}`, () => new RunCurves())
+    const known = this.#curves.get(`${recordingOf(run)} ${id}`, () => new RunCurves())
     const curves = await known.upToNow(run, c.req.raw.signal)
     const record: RunRecord = {
       summary: run.summary,
@@ -80,8 +80,8 @@ export class RunsService {
     const key = run.summary.id
     const opening = this.#dashboards.get(key, () => this.#open(run))
     try {
-      const { source, service } = await opening
-      if (source.run === (run.summary.run ?? undefined)) return await service.routes.fetch(c.req.raw, c.env)
+      const { recording, service } = await opening
+      if (recording === recordingOf(run)) return await service.routes.fetch(c.req.raw, c.env)
       this.#dashboards.delete(key)
       return await (await this.#dashboards.get(key, () => this.#open(run))).service.routes.fetch(c.req.raw, c.env)
     } catch (error) {
@@ -90,18 +90,20 @@ export class RunsService {
     }
   }
 
-  async #open({ summary, files, directory }: RecordedRun): Promise<OpenRun> {
+  async #open(run: RecordedRun): Promise<OpenRun> {
+    const { summary, files, directory } = run
     const { clock, runs, files: page } = this.#components
     const { id } = summary
     const find = async () => (await runs.run(id))?.files ?? files
     const source = new RunDirectorySource({ clock }, { path: directory, find })
     await source.start(new AbortController().signal)
     const init = { version: this.#version, title: id, skip: 2 }
-    return { source, service: new RunService({ clock, source, files: page }, init) }
+    return { recording: recordingOf(run), source, service: new RunService({ clock, source, files: page }, init) }
   }
 }
 
 interface OpenRun {
+  readonly recording: string
   readonly source: RunDirectorySource
   readonly service: RunService
 }

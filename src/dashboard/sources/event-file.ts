@@ -116,6 +116,6 @@ export async function fileSize(path: string): Promise<number> {
   return (await fileStatus(path))?.size ?? 0
 }
 
-export async function fileStatus(path: string): Promise<{ size: number; ino: number } | undefined> {
+export async function fileStatus(path: string): Promise<{ size: number; ino: number; mtimeMs: number } | undefined> {
   return await stat(path).catch(ignoreErrno('ENOENT')).catch(failedTo('open', path))
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { stringify } from 'yaml'
-import { ALL_PEERS } from '../../../../src/core/events/telemetry.ts'
+import { ALL_PEERS, type TelemetryEvent } from '../../../../src/core/events/telemetry.ts'
 import { systemClock } from '../../../../src/core/time/clock.ts'
 import type { RunList, RunRecord } from '../../../../src/dashboard/api/runs.ts'
 import type { SwarmState } from '../../../../src/dashboard/api/state.ts'
@@ -21,14 +21,17 @@ interface Recording {
   stopped?: boolean
   begin?: number
   settings?: object
+  /** What the peer records after its last step. */
+  last?: TelemetryEvent[]
 }
 
 /** Writes the records of a peer whose run is named by one digit. */
 async function record(folder: string, run: string, init: Recording = {}): Promise<void> {
-  const { steps = 20, stopped = true, begin = BEGIN, settings = {} } = init
+  const { steps = 20, stopped = true, begin = BEGIN, settings = {}, last = [] } = init
   const peer = new RecordedPeer(`peer in ${folder}`, begin)
   for (let step = 1; step <= steps; step++) peer.step(1000)
   peer.evaluation()
+  for (const event of last) peer.add(event)
   if (stopped) peer.add({ type: 'state', state: 'stopped' })
   peer.write(join(folder, 'events.jsonl'))
   const specification = stringify({ name: `run ${run}`, steps: 20, ...settings })
@@ -74,6 +77,37 @@ test('a run that was stopped before its first step is as far as the checkpoint t
   await writeFile(join(path, 'run', 'run.yaml'), 'steps: 1500')
   const { runs } = await new RunsDirectory({ clock }, path).list()
   t.like(runs[0], { state: 'interrupted', step: 608, totalSteps: 1500, tokens: 9728 })
+})
+
+test('a run is finished if a peer has its result, whatever its length was to be', async t => {
+  const path = await directory(t)
+  const sites = { sharedWith: [], notSharedWith: [], missing: [] }
+  const result = { type: 'result', model: 'a'.repeat(64), finalMean: false, ...sites, remedy: null } as const
+  const progress = { type: 'progress', done: 0.02, mostlyWaits: false, without: [] } as const
+  await record(join(path, 'by-time'), 'a', { settings: { steps: undefined }, last: [progress] })
+  await record(join(path, 'early'), 'b', { steps: 7, last: [result] })
+  await record(join(path, 'extended'), 'c', { steps: 7, last: [result, { type: 'state', state: 'starting' }] })
+  const { runs } = await new RunsDirectory({ clock }, path).list()
+  t.deepEqual(runs.map(({ id, state, done }) => [id, state, done]).sort(), [
+    ['by-time', 'interrupted', 0.02],
+    ['early', 'finished', 0.35],
+    ['extended', 'interrupted', 0.35],
+  ])
+})
+
+test('a run that replaces an open one with the same settings is shown in its place', async t => {
+  const path = await directory(t)
+  await record(join(path, 'one'), 'a')
+  await record(join(path, 'two'), 'b')
+  let now = 0
+  const { ask } = await dashboardUnderTest(t, new RunsDirectory({ clock: { ...clock, now: () => now } }, path))
+  const steps = async () =>
+    (JSON.parse((await ask('/run/one/api/state')).body) as SwarmState).peers.map(({ step }) => step)
+  t.deepEqual(await steps(), [20])
+  await rm(join(path, 'one'), { recursive: true })
+  await record(join(path, 'one'), 'a', { begin: BEGIN - HOUR, steps: 7 })
+  now += HOUR
+  t.deepEqual(await steps(), [7])
 })
 
 test('peers that recorded on other machines count', async t => {
