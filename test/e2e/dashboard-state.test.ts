@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import test, { type ExecutionContext } from 'ava'
@@ -8,7 +9,10 @@ import { type Random, random } from '../../src/core/math/random.ts'
 import { type Clock, systemClock } from '../../src/core/time/clock.ts'
 import type { RunInfo } from '../../src/dashboard/api/run.ts'
 import type { RunList } from '../../src/dashboard/api/runs.ts'
+import { LiveSource } from '../../src/dashboard/sources/live-source.ts'
+import { readEvents } from '../../src/run/records/read-events.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
+import { dashboardUnderTest } from '../support/dashboard-requests.ts'
 import { folderWith } from '../support/data-files.ts'
 import { GrowingRun } from '../support/growing-run.ts'
 import { inBrowser } from '../support/in-browser.ts'
@@ -199,3 +203,46 @@ for (const seed of SEEDS) {
     )
   })
 }
+
+inBrowser('a run that takes over the folder of a deleted one replaces it in the open page', async t => {
+  const [folder, now] = [join(folderWith({}), 'run'), { time: Date.UTC(2026, 0, 1, 12) }]
+  new GrowingRun(folder, now).start().train(20).stop()
+  const { page, close } = await watchedPage(browser, await serve(t, folder, now))
+  t.teardown(close)
+  await page.getByText('20 of 1000 steps').first().waitFor()
+  await rm(folder, { recursive: true })
+  await page.locator('#problem', { hasText: 'no such file or folder' }).waitFor()
+  new GrowingRun(folder, now).start().train(7).stop()
+  await page.getByText(', 7 of 1000 steps').first().waitFor()
+  t.false(await page.locator('#problem').isVisible())
+})
+
+inBrowser('a page that is paused or replays when its command ends shows the end, and keeps its icons', async t => {
+  const now = { time: Date.now() - 600_000 }
+  const clock: Clock = { ...systemClock, date: () => now.time }
+  const folder = folderWith({})
+  new GrowingRun(folder, now).start().train(200).stop()
+  const source = new LiveSource({ clock }, { kind: 'local', name: 'run', directory: 'run', reopen: () => 'reopen' })
+  for await (const event of readEvents(join(folder, 'anna', 'events.jsonl'))) source.write(event)
+  const { dashboard, url } = await dashboardUnderTest(t, source, { clock })
+  const pages = []
+  for (const stream of ['only=closing', 'speed=1']) {
+    const { page, close } = await watchedPage(browser, `${url}#speed=1&tab=events`)
+    t.teardown(close)
+    await settled(page)
+    const opened = page.waitForResponse(response => response.url().includes(stream))
+    await clickScrubber(page, 0.1)
+    if (stream === 'speed=1') await page.click('#play')
+    await opened
+    pages.push(page)
+  }
+  source.end()
+  await dashboard.stop()
+  for (const page of pages) {
+    await page.locator('#connection', { hasText: /The end|Disconnected/ }).waitFor()
+    t.is(await page.locator('#connection').textContent(), 'The end')
+    t.regex((await page.locator('#verdict').textContent())!, /200 steps/)
+    await page.locator('#events li').first().waitFor()
+    t.true(await page.evaluate(`document.querySelector('#play-icon').getBBox().width > 0`))
+  }
+})

@@ -1,7 +1,7 @@
-import type { Alert } from './alert.ts'
+import type { Alert, AlertHistory } from './alert.ts'
 import type { Curves } from './curves.ts'
 import type { Exchange } from './exchange.ts'
-import type { FeedEntry } from './feed.ts'
+import type { FeedEntry, FeedPage } from './feed.ts'
 import type { Health } from './health.ts'
 import type { Overview } from './overview.ts'
 import type { RunInfo } from './run.ts'
@@ -10,7 +10,7 @@ import type { EdgeState, PeerState, SwarmState, Totals } from './state.ts'
 /**
  * `GET /api/stream`: server-sent events. Without parameters it follows the live end. With `?at=<ms>&speed=<x>` it plays
  * from that moment, x times as fast as it happened, until the end (`end`; a live run goes over into following). To seek, pause or change the speed: open another
- * stream. Live and replay send the same messages.
+ * stream. Live and replay send the same messages. With `?only=closing` it sends nothing but that message.
  *
  * Each event's `id` is the moment up to which it is complete; a browser that reconnects sends it as `Last-Event-ID` and gets a
  * new `snapshot`, whose `missed` has what happened since.
@@ -29,7 +29,12 @@ export interface StreamEvents {
   /** A replay has reached the end. The server closes the stream; the browser must close it too, or it reconnects. */
   end: { time: number }
   /** The run has ended and the server ends with it, so this is the last that a reader can learn. */
-  closing: { run: RunInfo; curves: Curves }
+  closing: {
+    run: RunInfo
+    curves: Curves
+    /** The run's last moment, for a reader that was not following the end and can no longer ask for it. */
+    last?: { moment: SwarmState; feed: FeedPage; alerts: AlertHistory }
+  }
 }
 
 export interface Delta {

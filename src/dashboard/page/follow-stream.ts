@@ -1,7 +1,10 @@
 import type { Exchange } from '../api/exchange.ts'
-import { phaseOf, type Store, speedOf, wantedMoment } from './page-state.ts'
+import type { StreamEvents } from '../api/stream.ts'
+import { type Answers, type PageState, phaseOf, type Store, speedOf, wantedMoment } from './page-state.ts'
+import { listedQuestions } from './questions.ts'
 import { openStream, type StreamHandlers } from './state-stream.ts'
-import { applyDelta, applyRun, applySnapshot } from './swarm-model.ts'
+import type { StreamInit } from './stream-address.ts'
+import { applyDelta, applyRun, applySnapshot, applyState } from './swarm-model.ts'
 
 /** Takes exchanges that ended just now, and the milliseconds on screen in which they did. */
 type Exchanged = (exchanges: readonly Exchange[], spanMs: number) => void
@@ -16,14 +19,32 @@ export function followStream(store: Store, exchanged: Exchanged): void {
   const handlers = handlersOf(store, exchanged)
   let open: { kind: string; close(): void } | undefined
   store.listen(() => {
-    const { state } = store
-    const phase = phaseOf(state)
-    const kind = phase === 'playing' ? `${speedOf(state)}` : phase
-    if (kind === (open?.kind ?? 'paused')) return
+    const wanted = streamFor(store.state)
+    if (wanted?.kind === open?.kind) return
     open?.close()
-    const init = phase === 'playing' ? { at: wantedMoment(state), speed: speedOf(state) } : {}
-    open = phase === 'paused' ? undefined : { kind, ...openStream(init, handlers) }
+    open = wanted && { kind: wanted.kind, ...openStream(wanted.init, handlers) }
   })
+}
+
+/** Returns the stream that a state needs, if any. An open stream of the same kind serves it. */
+function streamFor(state: PageState): { kind: string; init: StreamInit } | undefined {
+  const kind = phaseOf(state)
+  if (kind === 'playing') return { kind: `${speedOf(state)}`, init: { at: wantedMoment(state), speed: speedOf(state) } }
+  if (kind === 'following') return { kind, init: {} }
+  // A server that ends with its run is gone before a paused page could ask for the result.
+  return state.model.run?.reopen && state.connection !== 'closed' ? { kind, init: { only: 'closing' } } : undefined
+}
+
+/** Returns the state after the server's last message. A page that looked at the past goes to the end, since it can get no other moment. */
+function afterClosing(state: PageState, { run, curves, last }: StreamEvents['closing']): PageState {
+  const model = applyRun(last ? applyState(state.model, last.moment) : state.model, run)
+  const link = { ...state.link, at: undefined }
+  const ended: PageState = { ...state, model, link, playing: false, connection: 'closed' }
+  const given: Partial<Answers> = { run, curves, ...last }
+  const answers = listedQuestions(ended).flatMap(([name, { subject, version }]) =>
+    given[name] ? [[name, { subject, version, value: given[name] }]] : [],
+  )
+  return { ...ended, answers: { ...state.answers, ...Object.fromEntries(answers) } }
 }
 
 function handlersOf(store: Store, exchanged: Exchanged): StreamHandlers {
@@ -45,11 +66,7 @@ function handlersOf(store: Store, exchanged: Exchanged): StreamHandlers {
     },
     run: run => store.update({ model: applyRun(store.state.model, run) }),
     end: () => store.go({ at: undefined }, { playing: false }),
-    closing({ run, curves }) {
-      const { model, answers } = store.state
-      const last = { subject: '', version: '', value: curves }
-      store.update({ model: applyRun(model, run), answers: { ...answers, curves: last }, connection: 'closed' })
-    },
+    closing: message => store.update(afterClosing(store.state, message)),
     lost: () => store.update({ connection: 'lost' }),
   }
 }

@@ -25,14 +25,15 @@ export function loadAnswers(store: Store): void {
   async function ask(name: keyof Answers, question: AnyQuestion): Promise<void> {
     const request = { subject: question.subject, at: performance.now(), isUnderWay: true }
     asked.set(name, request)
+    const wasClosed = store.state.connection === 'closed'
     const outcome = await question.ask(never).then(
       value => ({ value }),
       (error: Error) => ({ error }),
     )
     request.isUnderWay = false
     const { state } = store
-    // A stream has taken over meanwhile, and knows better.
-    if (!questionsOf(state)[name]) return
+    // A stream has taken over meanwhile, and knows better. So does the server's last message.
+    if (!questionsOf(state)[name] || (state.connection === 'closed' && !wasClosed)) return
     if ('value' in outcome) store.update(afterAnswer(state, name, question, outcome.value))
     else if (name === 'run' && leadsElsewhere(outcome.error)) location.reload()
     else store.update(afterFailure(state, name, question, outcome.error.message))

@@ -31,7 +31,7 @@ export function openStream(init: StreamInit, handlers: StreamHandlers): { close(
   }
 
   const open = () => {
-    const opened = new EventSource(streamAddress({ at: reached, speed: init.speed }, last))
+    const opened = new EventSource(streamAddress({ ...init, at: reached }, last))
     source = opened
     const on = <Name extends keyof StreamEvents>(
       name: Name,
@@ -62,7 +62,8 @@ export function openStream(init: StreamInit, handlers: StreamHandlers): { close(
       if (closed || opened !== source) return
       // The browser's own retry would ask for a replay's first moment again, and gives up on an error status.
       opened.close()
-      handlers.lost()
+      // A paused page learns from its own requests whether the server is there.
+      if (!init.only) handlers.lost()
       timer = window.setTimeout(open, RETRY_MS[Math.min(failures++, RETRY_MS.length - 1)])
     })
   }

@@ -4,7 +4,7 @@ import type { RunInfo } from '../api/run.ts'
 import type { StreamEvents } from '../api/stream.ts'
 import { Changes, hasChanges } from '../view/changes.ts'
 import type { RunView } from '../view/run-view.ts'
-import { swarmState } from '../view/swarm-state.ts'
+import { alertHistory, swarmState } from '../view/swarm-state.ts'
 import { eventText } from './event-text.ts'
 
 export interface LiveHubComponents {
@@ -25,12 +25,17 @@ const KEEP_ALIVE_MS = 15_000
 /** How late a peer's records may be, milliseconds: peers write events to the disk in batches. */
 const LATE_MS = 10_000
 
+/** The most events in the last message. A page lists no more than these. */
+const LAST_ENTRIES = 200
+
 /** Sends what happens at the end of a run to all clients that follow it; each message is made once for all. */
 export class LiveHub {
   readonly #clock: Clock
   readonly #view: RunView
   readonly #session: string
   readonly #streams = new Set<EventStream>()
+  /** The clients that look at the past. They get nothing from here but the last message. */
+  readonly #behind = new Set<EventStream>()
   #changes = new Changes()
   #unfollow: (() => void) | undefined
   #provisional = false
@@ -46,6 +51,7 @@ export class LiveHub {
   /** Adds a client until it disconnects. @param since the id of the last message that it got, if it reconnects */
   join(stream: EventStream, since: string | undefined): void {
     if (stream.closed.aborted) return
+    this.#behind.delete(stream)
     // The snapshot holds all changes up to now: the others get these first, so that no delta repeats them.
     if (this.#streams.size === 0) this.#begin()
     else this.#sendChanges()
@@ -54,25 +60,44 @@ export class LiveHub {
     this.#sendSnapshot(stream, since)
   }
 
+  /** Tells a client that is paused or replays how the run has ended, if this server ends with it. */
+  awaitClosing(stream: EventStream): void {
+    this.#behind.add(stream)
+    stream.closed.addEventListener('abort', () => this.#behind.delete(stream), { once: true })
+  }
+
   /** Sends deltas until the signal fires, and resolves once it has stopped. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       if (this.#streams.size > 0) this.#tick()
+      this.#keepAlive()
       const many = this.#view.latest().swarm.peers.size > MANY_PEERS
       // The sleep rejects only when the signal fires, which ends this loop.
       await this.#clock.sleep(many ? SLOW_TICK_MS : TICK_MS, signal).catch(() => {})
     }
     // A command may stop right after its result, which open pages should still get.
-    if (this.#streams.size > 0) this.#sendLast()
-    for (const stream of this.#streams) stream.end()
+    const { reopen, live } = this.#view.source
+    if (reopen && !live) this.#sendClosing()
+    else if (this.#streams.size > 0) this.#tick()
+    for (const stream of [...this.#streams, ...this.#behind]) stream.end()
   }
 
-  #sendLast(): void {
-    const { source } = this.#view
-    if (source.reopen && !source.live) {
-      const id = this.#id(this.#sendDelta())
-      this.#broadcast(eventText('closing', { run: this.#view.info(), curves: source.timeline.curves() }, id))
-    } else this.#tick()
+  #sendClosing(): void {
+    if (this.#streams.size + this.#behind.size === 0) return
+    const { timeline } = this.#view.source
+    const { swarm, at } = this.#view.latest()
+    if (this.#streams.size > 0) this.#sendDelta()
+    const closing = { run: this.#view.info(), curves: timeline.curves() }
+    this.#broadcast(eventText('closing', closing, this.#id(at)))
+    if (this.#behind.size === 0) return
+    const context = this.#view.context()
+    const last = {
+      moment: swarmState(swarm, at, context),
+      feed: timeline.feed(at, LAST_ENTRIES),
+      alerts: alertHistory(swarm, at, context),
+    }
+    const text = eventText('closing', { ...closing, last }, this.#id(at))
+    for (const stream of this.#behind) stream.sendLarge(text)
   }
 
   #leave(stream: EventStream): void {
@@ -106,9 +131,12 @@ export class LiveHub {
       return
     }
     this.#sendChanges()
+  }
+
+  #keepAlive(): void {
     if (this.#clock.now() - this.#keptAliveAt < KEEP_ALIVE_MS) return
     this.#keptAliveAt = this.#clock.now()
-    for (const stream of this.#streams) stream.keepAlive()
+    for (const stream of [...this.#streams, ...this.#behind]) stream.keepAlive()
   }
 
   /** Sends the delta, and only then the run's information, whose id says that all changes up to then were sent. */

@@ -24,6 +24,7 @@ export const streamQuery = z.object({
     .max(1 << 20)
     .default(1),
   since: z.string().max(200).optional(),
+  only: z.literal('closing').optional(),
 })
 
 export const recordQuery = z.object({ run: z.string().min(1).max(4096) })

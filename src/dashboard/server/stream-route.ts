@@ -28,7 +28,7 @@ export class StreamRoute {
   }
 
   open(c: Context<{ Bindings: HttpBindings }>): Response {
-    const { at, speed, since } = streamQuery.parse(c.req.query())
+    const { at, speed, since, only } = streamQuery.parse(c.req.query())
     const lastId = c.req.header('last-event-id') ?? since
     if (this.#streams >= MAX_STREAMS || (at !== undefined && this.#replays >= MAX_REPLAYS)) {
       return c.json(errorBody('TOO_MANY_STREAMS', 'Too many streams are open: close some'), 503)
@@ -40,8 +40,10 @@ export class StreamRoute {
     const stream = new EventStream(c.env.outgoing)
     stream.sendText(`retry: ${RETRY_MS}\n\n`)
     stream.closed.addEventListener('abort', () => this.#streams--, { once: true })
-    if (at === undefined) this.#components.hub.join(stream, lastId)
-    else void this.#replay(stream, { at: resumedAt(lastId) ?? at, speed })
+    const { hub } = this.#components
+    if (at === undefined && !only) hub.join(stream, lastId)
+    else hub.awaitClosing(stream)
+    if (at !== undefined && !only) void this.#replay(stream, { at: resumedAt(lastId) ?? at, speed })
     return RESPONSE_ALREADY_SENT
   }
 
