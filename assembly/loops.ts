@@ -1337,6 +1337,31 @@ export function unpackChanges(codes: usize, count: i32, low: f32, high: f32, cha
   }
 }
 
+/** See `toWords` there. Writes whole groups of eight. */
+export function packWords(places: usize, codes: usize, count: i32, words: usize): void {
+  for (let i = 0; i < count; i += 8, codes += 2) {
+    // Each lane gets the byte with its code, and a product moves its two bits to the same places in all lanes.
+    const bytes = i8x16.swizzle(v128.load16_splat(codes), i8x16(0, -1, 0, -1, 0, -1, 0, -1, 1, -1, 1, -1, 1, -1, 1, -1))
+    const bits = i16x8.mul(bytes, i16x8(1 << 11, 1 << 10, 1 << 9, 1 << 8, 1 << 11, 1 << 10, 1 << 9, 1 << 8))
+    const flags = v128.or(v128.and(bits, i16x8.splat(-0x8000)), v128.and(i16x8.shl(bits, 3), i16x8.splat(0x4000)))
+    const indices = i16x8.narrow_i32x4_u(v128.load(places + 4 * i), v128.load(places + 4 * i, 16))
+    v128.store(words + 2 * i, v128.or(indices, flags))
+  }
+}
+
+/** The reverse. Takes whole groups of eight. */
+export function unpackWords(words: usize, count: i32, places: usize, codes: usize): void {
+  for (let i = 0; i < count; i += 8, codes += 2) {
+    const eight = v128.load(words + 2 * i)
+    const indices = v128.and(eight, i16x8.splat(0x3fff))
+    v128.store(places + 4 * i, i32x4.extend_low_i16x8_u(indices))
+    v128.store(places + 4 * i, i32x4.extend_high_i16x8_u(indices), 16)
+    const negative = i16x8.bitmask(i16x8.shl(eight, 1))
+    const high = i16x8.bitmask(eight)
+    store<u16>(codes, (negative & 15) | ((high & 15) << 4) | ((negative & 240) << 4) | ((high & 240) << 8))
+  }
+}
+
 // The next three loops take two entries at a time, in double precision. An odd last entry is there twice. With scalars, each conversion
 // would wait for the one before it, and so for each cache miss.
 

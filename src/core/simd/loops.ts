@@ -122,6 +122,8 @@ export interface Loops {
   ): number
   packPlaces(places: number, k: number, lower: number, bytes: number, length: number, flags: number): void
   unpackChanges(codes: number, count: number, low: number, high: number, changes: number): void
+  packWords(places: number, codes: number, count: number, words: number): void
+  unpackWords(words: number, count: number, places: number, codes: number): void
   addOnGrid(values: number, places: number, changes: number, count: number, grid: number): void
   subtractEntries(values: number, places: number, changes: number, count: number, scale: number): void
   discountEntries(unsent: number, places: number, changes: number, count: number, scale: number): void

@@ -1,7 +1,7 @@
 import { freeBytes } from '../../core/bytes/raw-bytes.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
 import { type SparseCall, sharedFloats } from '../../core/vectors/parameters.ts'
-import { allFinite } from '../../core/vectors/vector.ts'
+import { allFinite, sumOfSquares } from '../../core/vectors/vector.ts'
 import { Answer, callOf } from './device-calls.ts'
 import {
   type Arrival,
@@ -137,7 +137,8 @@ export class DeviceWork implements SparseWork {
       await parameters.snapshot(range.offset, sharedFloats(range.length))
     if (account.withMoments) {
       const means = answer.has('means') ? answer.array('means', Float32Array, sumsLength(range)).slice() : undefined
-      this.#hasMoments = means !== undefined && allFinite(means) && means.some(Boolean)
+      const size = means ? sumOfSquares(means) : 0
+      this.#hasMoments = size > 0 && size < Infinity
       account.ownSums = means && this.#hasMoments ? { means, codes: codeMeans(means) } : undefined
     }
     const proposed = proposes ? answer.array('proposed', Float32Array, directionsLength(range)) : undefined

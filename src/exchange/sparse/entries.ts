@@ -73,7 +73,14 @@ export function checkPlaces(chunk: CodedChunk, simd?: Simd): void {
  * bits, then a bit that says negative, and one for the high magnitude.
  */
 export function toWords(chunk: CodedChunk, words: Uint16Array, simd?: Simd): void {
-  const [places, { codes }] = [decoded(chunk, simd), chunk]
+  const [places, { codes, count }] = [decoded(chunk, simd), chunk]
+  if (simd && count >= FEWEST) {
+    const { scratch, loops } = simd
+    copyBytes(scratch, AT.code, codes)
+    loops.packWords(places.byteOffset, scratch.byteOffset + AT.code, count, scratch.byteOffset + AT.values)
+    copyBytes(rawBytes(words), 0, scratch.subarray(AT.values, AT.values + words.byteLength))
+    return
+  }
   for (let i = 0; i < words.length; i++) {
     const code = codes[i >> 2]! >> (i & 3)
     words[i] = places[i]! | ((code & 1) << 14) | ((code & 16) << 11)
@@ -83,11 +90,19 @@ export function toWords(chunk: CodedChunk, words: Uint16Array, simd?: Simd): voi
 /**
  * The reverse of `toWords`, for a chunk of this length.
  * @param codes zeros that receive `CodedChunk.codes`
- * @param scratch memory for the indices
+ * @param scratch memory for the indices of a whole chunk
  * @returns `CodedChunk.places`
  */
 export function fromWords(words: Uint16Array, length: number, codes: Uint8Array, scratch: Uint32Array): Uint8Array {
-  for (let i = 0; i < words.length; i++) {
+  const simd = simdFor(0, scratch)
+  const whole = simd && words.length <= scratch.length ? words.length & ~7 : 0
+  if (simd && whole > 0) {
+    const at = simd.scratch.byteOffset
+    copyBytes(simd.scratch, AT.values, rawBytes(words))
+    simd.loops.unpackWords(at + AT.values, whole, scratch.byteOffset, at + AT.code)
+    copyBytes(codes, 0, simd.scratch.subarray(AT.code, AT.code + whole / 4))
+  }
+  for (let i = whole; i < words.length; i++) {
     const word = words[i]!
     scratch[i] = word & (CHUNK - 1)
     codes[i >> 2]! |= (((word >> 14) & 1) | ((word >> 11) & 16)) << (i & 3)

@@ -17,11 +17,15 @@ export interface SparseMemory {
 }
 
 /**
- * Chooses the memory for `sparse`. The built-in trainer needs its arena for itself. A user's loop takes any array, so
- * beside a large one `sparse` has an arena of its own.
+ * Chooses the memory for `sparse`. The built-in engine needs its arena for itself. A trainer in PyTorch takes any array,
+ * so beside a large one `sparse` has an arena of its own.
  */
-export function sparseMemory(host: Pick<ParameterHost, 'allocate' | 'scratch'>, length: number): SparseMemory {
-  if (!host.scratch || length <= MOST_IN_MEMORY || length > MOST_IN_ARENA)
+export function sparseMemory(
+  host: Pick<ParameterHost, 'allocate' | 'scratch' | 'workSparse'>,
+  length: number,
+): SparseMemory {
+  const takesAnyArray = host.scratch || host.workSparse
+  if (!takesAnyArray || length <= MOST_IN_MEMORY || length > MOST_IN_ARENA)
     return { allocate: count => host.allocate(count), allocateLong: sharedFloats }
   const arena = createArena()
   return { allocate: count => arena.floats(count), allocateLong: count => arena.floats(count) }

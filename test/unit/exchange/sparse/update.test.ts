@@ -3,9 +3,16 @@ import { rawBytes } from '../../../../src/core/bytes/raw-bytes.ts'
 import { random } from '../../../../src/core/math/random.ts'
 import { layoutParameters } from '../../../../src/core/model/layout.ts'
 import { createArena, simdFor } from '../../../../src/core/vectors/arena.ts'
-import { addExactly, checkPlaces, discount, subtract } from '../../../../src/exchange/sparse/entries.ts'
+import {
+  addExactly,
+  checkPlaces,
+  discount,
+  fromWords,
+  subtract,
+  toWords,
+} from '../../../../src/exchange/sparse/entries.ts'
 import { MomentSums } from '../../../../src/exchange/sparse/moment-sums.ts'
-import { cutRanges, lengthOf } from '../../../../src/exchange/sparse/ranges.ts'
+import { CHUNK, cutRanges, lengthOf } from '../../../../src/exchange/sparse/ranges.ts'
 import { addUnsent, narrow, newUnsent, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import { decodeUpdate, densityFor, encodeUpdate, mostBytes } from '../../../../src/exchange/sparse/update.ts'
 import { UpdateBound } from '../../../../src/exchange/sparse/update-bound.ts'
@@ -95,6 +102,23 @@ test('SIMD and plain loops apply entries and share moments to the same bits', as
     })
     for (const other of others) t.true((await other).equals(await plain!), `density ${density}`)
   }
+})
+
+test('SIMD and plain loops turn entries into the same words for a device, and back', async t => {
+  const room = createArena().floats(CHUNK)
+  const scratches = [new Uint32Array(CHUNK), new Uint32Array(room.buffer, room.byteOffset, CHUNK)]
+  for (const density of [0.001, 0.013, 0.25])
+    for (const chunk of (await updateOf(range, noise(range.length, 'words'), density)).chunks) {
+      const [plain, fast] = [new Uint16Array(chunk.count), new Uint16Array(chunk.count)]
+      toWords(chunk, plain)
+      toWords(chunk, fast, simdFor(0, room))
+      t.deepEqual(fast, plain)
+      for (const scratch of scratches) {
+        const codes = new Uint8Array(chunk.codes.length)
+        const places = fromWords(plain, chunk.end - chunk.start, codes, scratch)
+        t.true(Buffer.concat([places, codes]).equals(Buffer.concat([chunk.places, chunk.codes])))
+      }
+    }
 })
 
 test('SIMD and plain loops refuse the same damaged places', async t => {
