@@ -180,7 +180,7 @@ export const FIELDS: Record<string, Classified> = {
     candidates: 'best finalLoss accuracy finalAccuracy noise',
     validation:
       'before after loss exactMatch count metrics generated foreignLabels curve withoutExpert withoutExpert.loss withoutExpert.exactMatch',
-    training: 'incidents kind step overfits',
+    training: 'incidents kind step overfits logged',
     statistics: 'skipped',
   },
   'peer/member/claim': {

@@ -19,7 +19,8 @@ const CONTENTS: Record<CategoryName, string> = {
     'Losses, curves, metrics, the number of validation examples, and whether the model answers with foreign labels.',
   candidates:
     'The validation loss of parameters that any member proposes for `best/`. A secure run scores only its common mean, which counts as a validation metric.',
-  training: "The loss, its spikes and their steps, and the sizes of a loop's gradients and updates.",
+  training:
+    "The loss, its spikes and their steps, and a loop's logged metrics and the sizes of its gradients and updates.",
   statistics: "The number of skipped records, and the mean and variance of a loop's inputs to batch norm.",
   activations:
     'Only with stages, slices or experts: activations, their gradients, target tokens and losses; the router and feedback to experts.',

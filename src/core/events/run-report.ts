@@ -87,6 +87,8 @@ export interface SiteScores {
   withheld: boolean
   /** The site's validation loss during the run. */
   curve: [step: number, loss: number][]
+  /** What a user's trainer logged on training batches, such as a reward: its means early and late in the run. */
+  logged?: Record<string, [first: number, last: number]> | undefined
   /** The latest incidents of each kind; absent if there were none. */
   incidents?: Incident[] | undefined
   /** The privacy budget that the site has spent. Absent without differential privacy. */

@@ -90,6 +90,7 @@ export function shareable<T extends SiteScores>(site: T): T {
     }),
     ...(site.overfits && !maySend('training', choices) && { overfits: undefined }),
     ...(incidents && { incidents }),
+    ...(site.logged && !maySend('training', choices) && { logged: undefined }),
   }
 }
 

@@ -92,6 +92,10 @@ export interface LoopNotes {
   lengthenedTo?: number | undefined
   /** The classes of the loop's data, for joiners to compare theirs with. */
   classes?: string[] | undefined
+  /** The means of metrics that the loop logs on training batches, over its first and its latest steps. */
+  logged?: Record<string, [first: number, last: number]> | undefined
+  /** The result of the latest validation that the loop has made unasked. */
+  validation?: { step: number; loss: number; metrics: Record<string, number> } | undefined
 }
 
 /** What a user's training loop must know about the other sites. */

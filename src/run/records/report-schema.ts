@@ -73,6 +73,10 @@ export const scoreSchema = z.object({
   metrics: z.record(z.string().regex(METRIC_NAME), measured).refine(all => Object.keys(all).length <= MOST_METRICS),
 })
 
+export const loggedSchema = z
+  .record(z.string().regex(METRIC_NAME), z.tuple([measured, measured]))
+  .refine(all => Object.keys(all).length <= MOST_METRICS)
+
 export const incidentSchema = z.object({ kind: z.enum(INCIDENTS), step: count })
 
 export const guaranteeSchema = z.object({ epsilon: measured.min(0).nullable(), delta: share.nullable() })
@@ -99,6 +103,7 @@ export const scoresSchema = z.object({
   measuredLate: z.boolean(),
   withheld: z.boolean(),
   curve: z.array(z.tuple([count, measured])).max(MOST_POINTS),
+  logged: loggedSchema.optional().catch(undefined),
   incidents: z.array(incidentSchema).max(MOST_POINTS).optional().catch(undefined),
   privacy: guaranteeSchema.optional().catch(undefined),
   overfits: z.literal(true).optional().catch(undefined),

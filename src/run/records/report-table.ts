@@ -81,6 +81,17 @@ function metricColumn(name: string): Column {
   return change(title, ({ metrics }) => (Object.hasOwn(metrics, name) ? format(metrics[name]!) : null))
 }
 
+/** Returns a column for each metric that the sites' trainers logged in training, and that no validation has measured. */
+function loggedColumns(sites: readonly ReportedSite[], validated: ReadonlySet<string>): Column[] {
+  const names = new Set(sites.flatMap(({ logged = {} }) => Object.keys(logged))).difference(validated)
+  return [...names]
+    .slice(0, MOST_METRICS)
+    .map(name => [
+      `training ${name}`,
+      ({ logged = {} }) => (Object.hasOwn(logged, name) ? logged[name]!.map(decimal).join(' -> ') : null),
+    ])
+}
+
 /** Returns a run's report with a row for each site, and notes on what stands out. Empty columns are left out. */
 export function reportTable(report: RunReport & { omitted?: number }): ReportTable {
   const { sites } = report
@@ -102,6 +113,7 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     [exactTitle, site => (showsExact(site) ? exact(site) : null)],
     ['without expert', withoutExpertText],
     ...[...metrics].slice(0, MOST_METRICS).map(metricColumn),
+    ...loggedColumns(sites, metrics),
     ['late by', ({ delivery }) => (delivery?.lateSteps === undefined ? null : lateText(delivery.lateSteps))],
     ['density', ({ delivery }) => (delivery ? shareText(delivery.density) : null)],
     ['limited by', ({ delivery }) => (delivery ? limitText(delivery, nameOf) : null)],

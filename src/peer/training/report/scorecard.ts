@@ -13,6 +13,7 @@ import { guaranteeOf } from '../../disclosure/guarantee.ts'
 import { type FinishInit, lingerMs } from '../../member/ending.ts'
 import type { FinishedStep, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../member/swarm-member.ts'
+import type { LoopNotes } from '../../member/vitals.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 import { GENERATION, type MeasuringBudget, scoredExamples } from './measuring-budget.ts'
 
@@ -59,7 +60,8 @@ export class Scorecard implements SiteService {
   best: Baseline['kept']
   /** The last validation, unless it failed. */
   latest: Evaluation | undefined
-  readonly #c: ScorecardComponents & ScoredProgress & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
+  readonly #c: ScorecardComponents &
+    ScoredProgress & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers; notes?: LoopNotes } }
   readonly #member: SwarmMember
   readonly #init: ScorecardInit
   /** The hash and score of the model that the trainer had before the site joined. */
@@ -91,6 +93,7 @@ export class Scorecard implements SiteService {
         return !disclosure.allows('validation')
       },
       curve: resumed?.curve.filter(([at]) => at <= step) ?? [],
+      ...(resumed?.logged && { logged: resumed.logged }),
       ...(resumed?.overfits && { overfits: true }),
       ...(resumed?.incidents && { incidents: resumed.incidents }),
     }
@@ -147,6 +150,7 @@ export class Scorecard implements SiteService {
   /** Scores the final model's answers. Call it after the last validation, when the parameters are final. */
   async measureAfter(signal: AbortSignal): Promise<void> {
     const { scores } = this
+    this.#noteLogged()
     if (this.#scoresAnswers) scores.after = await this.#measure('final', signal)
     const withoutExpert = scores.after && (await this.#measureWithoutExpert(signal))
     if (withoutExpert) scores.after = { ...scores.after!, withoutExpert }
@@ -166,6 +170,17 @@ export class Scorecard implements SiteService {
     if (isInModel && weight !== undefined)
       scores.weight = weight + ((scores.weight ?? weight) - weight) * (1 - 1 / scores.steps!)
     this.#notePrivacy()
+    this.#noteLogged()
+  }
+
+  /** A restarted loop knows only its own session, so the first value of an earlier one stays. */
+  #noteLogged(): void {
+    const { logged } = this.#c.trainer.notes ?? {}
+    if (!logged) return
+    const known = new Map(Object.entries(this.scores.logged ?? {}))
+    this.scores.logged = Object.fromEntries(
+      Object.entries(logged).map(([name, [first, last]]) => [name, [known.get(name)?.[0] ?? first, last]]),
+    )
   }
 
   #notePrivacy(): void {

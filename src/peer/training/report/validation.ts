@@ -6,6 +6,7 @@ import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specificat
 import type { TrainingSteps } from '../../member/common-model.ts'
 import type { FinishedStep, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
+import type { LoopNotes } from '../../member/vitals.ts'
 import type { SitePlan } from '../../sites/site-plan.ts'
 import type { MeasuringBudget } from './measuring-budget.ts'
 
@@ -15,7 +16,8 @@ export const SHORT_RUN = { share: 0.1, steps: 5 }
 /** Why a validation is due during training: the user's settings demand it, or the budget pays for it. */
 type Occasion = 'demanded' | 'afforded'
 
-interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'telemetry'> {
+interface ValidationComponents extends Pick<SwarmMemberComponents, 'telemetry'> {
+  trainer: SwarmMemberComponents['trainer'] & { readonly notes?: LoopNotes }
   member: Pick<SwarmMember, 'hasText' | 'progress'>
   plan: SitePlan
   budget: MeasuringBudget
@@ -35,9 +37,11 @@ interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | '
 export class Validation implements SiteService {
   readonly #c: ValidationComponents
   readonly #run: RunSpecification
-  readonly #flight = new SingleFlight((occasion?: Occasion) => this.#evaluate(occasion))
+  readonly #flight = new SingleFlight((occasion?: Occasion, known?: Evaluation) => this.#evaluate(occasion, known))
   #signal: AbortSignal | undefined
   #known: Evaluation | undefined
+  /** The last of a loop's own validations that has been recorded. */
+  #taken: LoopNotes['validation']
   #loss: number | null = null
   #last: { step: number; done: number } | undefined
 
@@ -61,7 +65,19 @@ export class Validation implements SiteService {
   }
 
   onStep({ step }: Pick<FinishedStep, 'step'>): void {
+    this.#takeLoopsOwn()
     if (!this.#waitsForAveragingRound(step)) this.#validateIfDue(step)
+  }
+
+  /**
+   * A validation that a user's trainer has made by itself costs nothing more, and is an occasion for a candidate. Early
+   * stopping counts validations at steps that all sites share, so it gets none of these.
+   */
+  #takeLoopsOwn(): void {
+    const own = this.#c.trainer.notes?.validation
+    if (!own || own === this.#taken || this.#run.evaluation.patience) return
+    this.#taken = own
+    this.#flight.start('demanded', { ...own, tokens: 0 })
   }
 
   /** Called after an averaging round. */
@@ -117,12 +133,11 @@ export class Validation implements SiteService {
     return step - this.#last.step >= SHORT_RUN.steps && done - this.#last.done >= 0.999 * SHORT_RUN.share
   }
 
-  async #evaluate(occasion?: Occasion): Promise<void> {
+  async #evaluate(occasion?: Occasion, known = this.#known): Promise<void> {
     const { trainer, telemetry, member, plan, budget, onResult } = this.#c
     if (!member.hasText || !trainer.evaluate) return
     const at = { step: member.progress.step, done: plan.done }
     const stop = budget.time()
-    const known = this.#known
     this.#known = undefined
     this.#loss = null
     try {
