@@ -13,6 +13,13 @@ export const FIELDS: Record<string, Classified> = {
       dropout continuing_subword_prefix unk_token byte_fallback ignore_merges added_tokens id content
       special normalized lstrip rstrip single_word`,
   },
+  'core/events/account': {
+    protocol: 'heldOut.step',
+    timing: 'seconds computing sites network speed isIdle slowLink unmixed',
+    model: 'work',
+    validation: 'heldOut heldOut.loss heldOut.first heldOut.lowest',
+    training: 'hasSpike',
+  },
   'core/events/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest isInexact' },
   'core/model/model-version': {
     protocol: 'rollbacks position sites sites.steps sites.gap from to steps done work',
@@ -109,7 +116,7 @@ export const FIELDS: Record<string, Classified> = {
   'network/libp2p/tls-listener': { protocol: 'identity key' },
   'network/membership/status': {
     protocol: `version sequence startedAt state shards step addresses name region exchanges id partner shard calls
-      ok failed intervalMs quorum suspect suspect.peer suspect.sequence path`,
+      ok failed intervalMs quorum suspect suspect.peer suspect.sequence path account`,
     amount: 'tokens',
     training: 'loss',
     timing: 'staleness tokensPerSecond backend ago ms bytesSent bytesReceived',
@@ -159,18 +166,19 @@ export const FIELDS: Record<string, Classified> = {
     protocol: `version plan progress progress.step progress.onlyHere progress.isStepping progress.done model vitals isOrdered wait
       delivery dropped unreachable departures peer signature parts finalShards result result.missing
       result.missing.peer result.missing.name result.quorum result.scores run follow report same
-      doneWithin isFull`,
+      doneWithin isFull result.account result.missed result.missed.peer result.missed.share`,
     setup: 'classes',
     size: 'plan.examples',
     amount: 'plan.steps plan.weight',
     timing: 'progress.stepMs progress.waitsForNetwork',
     model: 'progress.steppingFrom start result.model',
-    decisions: 'reloadedAt diverged diverged.step diverged.recovers stoppedAt result.missing.reason',
+    decisions:
+      'reloadedAt diverged diverged.step diverged.recovers stoppedAt result.missing.reason result.missed.reason',
     training: 'gradientNorm',
     validation: 'validation validation.step validation.loss',
   },
   'run/records/report-schema': {
-    protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host',
+    protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host account',
     setup: 'withheld privacy epsilon',
     size: 'examples delta',
     amount: 'weight',

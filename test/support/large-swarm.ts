@@ -31,7 +31,7 @@ export function siteStatus(i: number, second: number): Status {
   const [step, sequence] = [Math.floor(second * (i === 9 ? 0.2 : 2)), Math.floor(second / INTERVAL)]
   const exchange = { id: `${i} ${sequence}`, partner: partnerOf(i, sequence), shard: 'shard-0', outcome: 'ok', ago: 0 }
   return {
-    ...{ version: 2, sequence, startedAt: START, name: `site-${i}`, state: 'training', shards: ['shard-0'], step },
+    ...{ version: 3, sequence, startedAt: START, name: `site-${i}`, state: 'training', shards: ['shard-0'], step },
     ...{ tokens: 512 * step, loss: lossOf(i, second), staleness: 1, backend: 'cpu', addresses: [] },
     tokensPerSecond: i === 9 ? 102 : 624 + 800 * noise(i, 'speed'),
     intervalMs: 1000 * INTERVAL,

@@ -22,6 +22,7 @@ export type Statement = Pick<
   | 'loss'
   | 'staleness'
   | 'tokensPerSecond'
+  | 'account'
   | 'backend'
   | 'region'
   | 'quorum'

@@ -1,10 +1,11 @@
 import * as z from 'zod'
+import { accountSchema } from '../../core/events/account.ts'
 import { PEER_NAME } from '../../core/mesh/peer-name.ts'
 import { declareTopic } from '../../core/mesh/protocols.ts'
 import { MAX_SHARDS } from '../../core/model/layout.ts'
 
 /** Version of the status, which every peer publishes at each heartbeat. */
-export const STATUS_VERSION = 2
+export const STATUS_VERSION = 3
 
 /** Longest status on the wire, in bytes. */
 export const MAX_STATUS_BYTES = 16 * 1024
@@ -86,6 +87,8 @@ const Status = z.strictObject({
   /** The median staleness of the peer's recent exchanges, in local steps. */
   staleness: z.number().nonnegative(),
   tokensPerSecond: z.number().nonnegative(),
+  /** The peer's account of its training; absent before its first step. */
+  account: accountSchema.optional().catch(undefined),
   /** The backend that runs the peer's training steps, such as `onnx-cpu`. */
   backend: text(64),
   /** Where the peer is, in its user's words. Peers of one region reach each other better than the rest. */

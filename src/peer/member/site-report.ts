@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { accountSchema } from '../../core/events/account.ts'
 import { declareProtocol, declareTopic } from '../../core/mesh/protocols.ts'
 import { finalShards, shardClaims } from '../../run/checkpoint/shard-claims.ts'
 import {
@@ -107,6 +108,14 @@ export const siteReport = z.object({
           }),
         )
         .max(MOST_LISTED),
+      /** The site's account of its whole session. */
+      account: accountSchema.optional().catch(undefined),
+      /** The shares of the run that this site trained without each of these others. */
+      missed: z
+        .array(z.object({ peer: peerId, share: z.number().min(0).max(1), reason: missingReason.catch('absent') }))
+        .max(MOST_LISTED)
+        .optional()
+        .catch(undefined),
     })
     .optional(),
 })
@@ -120,7 +129,7 @@ const reportRequest = z.object({ run: z.string().max(128), follow: z.boolean(), 
 const delta = siteReport.extend({ same: z.array(z.string()).optional() })
 
 export const SITE_PROTOCOL = declareProtocol({
-  id: '/murmuration/site/2.0.0',
+  id: '/murmuration/site/3.0.0',
   schemas: { question: reportRequest, answer: delta },
   deadlineMs: 15_000,
   discloses: 'protocol',

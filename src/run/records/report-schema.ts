@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { accountSchema } from '../../core/events/account.ts'
 import type { SiteDelivery } from '../../core/events/delivery.ts'
 import { INCIDENTS, type RunReport } from '../../core/events/run-report.ts'
 import { MOST_AWAITED, type Wait } from '../../core/events/wait.ts'
@@ -136,6 +137,7 @@ const site = z.object({
   otherModel: z.boolean(),
   missing: missingReason.nullable(),
   delivery: deliverySchema.optional(),
+  account: accountSchema.optional().catch(undefined),
 })
 
 export const reportSchema = z.object({

@@ -12,7 +12,7 @@ import { exchangeEvent, stepEvent } from '../../run/records/events.ts'
 
 function status(sequence: number, more: Partial<Status> = {}): Status {
   return {
-    ...{ version: 2, sequence, startedAt: 1, state: 'training', shards: ['shard-0'], step: 10 * sequence },
+    ...{ version: 3, sequence, startedAt: 1, state: 'training', shards: ['shard-0'], step: 10 * sequence },
     ...{ tokens: 640 * sequence, loss: 2, staleness: 1, tokensPerSecond: 64, backend: 'cpu', addresses: [], ...more },
   }
 }

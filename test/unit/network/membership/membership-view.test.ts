@@ -3,7 +3,7 @@ import { MembershipView } from '../../../../src/network/membership/membership-vi
 import type { Status } from '../../../../src/network/membership/status.ts'
 
 const status = (changes: Partial<Status> = {}): Status => ({
-  version: 2,
+  version: 3,
   sequence: 1,
   startedAt: 1000,
   state: 'training',

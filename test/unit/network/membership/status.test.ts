@@ -11,7 +11,7 @@ import {
 } from '../../../../src/network/membership/status.ts'
 
 const status: Status = {
-  version: 2,
+  version: 3,
   sequence: 3,
   startedAt: 1_700_000_000_000,
   state: 'training',
@@ -59,7 +59,7 @@ test('each fault of a status has its reason', t => {
   t.is(decodeStatus(Uint8Array.of(0xff, 0xfe)), 'not-json')
   t.is(decodeStatus(encode(null)), 'schema')
   t.is(decodeStatus(encode({ ...status, version: 1 })), 'version')
-  t.is(decodeStatus(encode({ version: 3, anything: 'else' })), 'version')
+  t.is(decodeStatus(encode({ version: 4, anything: 'else' })), 'version')
   t.is(decodeStatus(encode({ ...status, version: 'one' })), 'schema')
   for (const wrong of [
     { step: -1 },

@@ -4,7 +4,7 @@ import type { Status } from '../../../../../src/network/membership/status.ts'
 import { StatusSamples } from '../../../../../src/peer/training/recording/status-samples.ts'
 
 const status: Status = {
-  ...{ version: 2, sequence: 1, startedAt: 0, state: 'training', shards: ['all'], step: 3, tokens: 30, loss: 2 },
+  ...{ version: 3, sequence: 1, startedAt: 0, state: 'training', shards: ['all'], step: 3, tokens: 30, loss: 2 },
   ...{ staleness: 1, tokensPerSecond: 9, backend: 'cpu', name: 'anna', addresses: ['/ip4/127.0.0.1/tcp/1'] },
 }
 
