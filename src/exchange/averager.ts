@@ -73,6 +73,14 @@ export interface FlushInit {
   onWait?(progress: { delivered: number; waitedMs: number }): void
 }
 
+/** The pace of steps that wait for the links. */
+export interface LinkPacing {
+  /** The milliseconds from one step to the next. */
+  stepMs: number
+  /** The milliseconds that a step takes without waiting. */
+  computeMs: number
+}
+
 /** A model that all sites hold beside their own. Checkpoints, joiners and the result get this one. */
 export interface SharedModel {
   /** The final model, which changes no more, and the sites that had the same. Undefined until `agree` has resolved. */
@@ -86,6 +94,8 @@ export interface SharedModel {
    * final after `flush`.
    */
   readonly delivery?: Delivery | undefined
+  /** The pace that `overdue` keeps, while the links and not the steps set it. @default they never do */
+  readonly pacing?: LinkPacing | undefined
   /** Whether this site's copy only approximates the model that the others hold, until `agree`. @default false */
   readonly isInexact?: boolean
   /** Whether updates that a site published while it was out of reach have yet to arrive. @default false */
@@ -127,7 +137,10 @@ export interface SharedModel {
     init: { sites: readonly PeerId[]; exactMs: number },
     signal: AbortSignal,
   ): Promise<{ version: LogCounts; source: PeerId } | undefined>
-  /** Returns a promise if publishing lags training by more than `steps`, which resolves when it has caught up. */
+  /**
+   * Returns a promise if the next step should wait for the link: because of `pacing`, or because publishing lags
+   * training by more than `steps`. Call it just before the trainer goes on.
+   */
   overdue(steps: number, signal: AbortSignal): Promise<void> | undefined
   /**
    * Publishes the latest changes and then what is still unsent, and waits until the others have them. Call it after the
@@ -290,6 +303,8 @@ export interface Contribution {
   readonly furthest: number
   /** Local steps after which `every: auto` exchanges a shard, even if that takes more of the processor than usual. */
   period(): number
+  /** The steps of a whole run, if the site may take its time over them; else undefined, as under a deadline. */
+  pacedSteps?(): number | undefined
   readonly moments: SharedMoments
   /** Whether the run gives all sites the same steps and weight. */
   readonly hasEqualSteps: boolean

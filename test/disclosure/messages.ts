@@ -82,7 +82,7 @@ export const FIELDS: Record<string, Classified> = {
   'exchange/sparse/update': {
     protocol: 'part chunks',
     amount: 'weight',
-    timing: 'affordable',
+    timing: 'affordable linkMs',
     buffers: 'statistics',
     model: 'size scale change sketches directions sums',
   },

@@ -64,11 +64,37 @@ test('a site that only catches up is not blamed', async t => {
   t.falsy(deliveryOf(run, 'c').takesMerged)
 })
 
-test('a short run waits for its link and says so, unless it has a deadline', async t => {
-  const [run, timed] = [await train(100, {}, { steps: 40 }), await train(100, {}, { steps: undefined, time: 20 })]
-  const waits = run.all('a', 'waiting').flatMap(({ wait }) => (wait?.reason === 'link' ? wait : []))
-  t.log(waits[0], waits.at(-1), run.seconds, timed.seconds)
+/** The seconds for which a site's steps waited for the network. */
+const waited = (run: Run, id: string): number =>
+  run.all(id, 'step').reduce((sum, { waited }) => sum + (waited?.networkMs ?? 0), 0) / 1000
+
+test('the steps of a short run wait for a slow link, until it has carried ten bytes a parameter to each site', async t => {
+  const [fast, slow] = [await train(0.05, {}, { steps: 100 }), await train(20, {}, { steps: 100 })]
+  const linkSeconds = 10 * 2 * 20 * STEP
+  t.log(fast.accuracy.a, slow.accuracy.a, waited(slow, 'a'), deliveryOf(fast, 'a'), deliveryOf(slow, 'a'))
+  t.is(waited(fast, 'a'), 0)
+  for (const id of 'abc')
+    t.true(Math.abs((100 * STEP + waited(slow, id)) / linkSeconds - 1) < 0.3, `${waited(slow, id)}`)
+  t.true(deliveryOf(slow, 'a').lateSteps! < 2.5 * deliveryOf(fast, 'a').lateSteps!)
+  endWithOneModel(t, slow)
+})
+
+for (const [name, ratio, sites, settings] of [
+  ['the run has a deadline', 20, {}, { steps: undefined, time: 30 }],
+  ['the user has set a period', 20, {}, { steps: 60, averaging: { algorithm: 'sparse', every: 2 } }],
+  ['the steps leave the link enough time', 4, {}, { steps: 120 }],
+  ['only one link is slow', 1, { c: { uplink: linkAt(20) } }, { steps: 60 }],
+] as const) {
+  test(`no step waits for a link if ${name}`, async t => {
+    const run = await train(ratio, sites, settings)
+    for (const id of 'abc') t.true(waited(run, id) < 1, `${waited(run, id)}`)
+  })
+}
+
+test('a site whose link alone is slow sends the rest of a short run after its last step, and says so', async t => {
+  const run = await train(1, { c: { uplink: linkAt(30) } }, { steps: 40 })
+  const waits = run.all('c', 'waiting').flatMap(({ wait }) => (wait?.reason === 'link' ? wait : []))
+  t.log(waits[0], waits.at(-1), run.seconds)
   t.true(waits[0]!.delivered! < 0.7 && waits.at(-1)!.delivered! > 0.9)
   t.true(waits.every(({ waitedMs, limitMs }) => limitMs === 300_000 && waitedMs <= limitMs))
-  t.true(timed.seconds < run.seconds / 2)
 })

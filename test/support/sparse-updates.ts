@@ -31,6 +31,7 @@ export async function updateOf(
     scale: 1,
     change: norm,
     affordable: 1,
+    linkMs: 0,
     sketches: new Uint8Array(sketchesLength(range)),
     directions: new Int8Array(),
     chunks,

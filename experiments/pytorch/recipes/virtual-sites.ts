@@ -127,6 +127,7 @@ function connect(job: Job, time: VirtualTime, factory: AveragerFactory, hosts?: 
   const contribution: Contribution = {
     weight: () => 1,
     period: () => Math.max(2, Math.floor(job.steps / 50)),
+    pacedSteps: () => job.steps,
     furthest: 1 / 2,
     moments: 'second',
     hasEqualSteps: true,
@@ -151,12 +152,13 @@ async function trainSparsely(job: Job, time: VirtualTime): Promise<void> {
   const { length } = layoutOf(job)
   const loops = Array.from({ length: sites }, (_, site) => new PipedLoop(site))
   const { peers, stop } = await connect(job, time, sparse(settings), loops)
+  const overdue = () => peers.flatMap(({ averager }) => averager.shared!.overdue(UNMIXED * steps, signal) ?? [])
   for (let step = 1; step <= steps; step++) {
     for (const loop of loops) loop.endStep()
     for (const { averager } of peers) averager.onStep(step)
     // A loop that need not wait has begun its next step when the calls for this one reach it.
-    const waits = peers.flatMap(({ averager }) => averager.shared!.overdue(UNMIXED * steps, signal) ?? [])
-    if (waits.length > 0) await Promise.all(waits)
+    // All loops go on together, so each is asked again, or it would take its wait for the others as computing.
+    for (let waits = overdue(); waits.length > 0; waits = overdue()) await Promise.all(waits)
     if (step < steps) for (const loop of loops) loop.beginStep()
     await time.sleep(STEP_MS)
   }

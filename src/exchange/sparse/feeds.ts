@@ -3,7 +3,7 @@ import { lowerMedian, median } from '../../core/math/median.ts'
 import { receiveMessage } from '../../network/messages.ts'
 import { type Channel, type PeerId, receiveBytes } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
-import { LinkMeter, slowPaths } from './link-meter.ts'
+import { LinkMeter, sendingRate, slowPaths } from './link-meter.ts'
 import { ask, positionSchema, SILENCE_MS, sendUpdate, TAKEN, whileMoving } from './protocol.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import type { StreamTally, Traffic } from './traffic.ts'
@@ -120,6 +120,13 @@ export class Feeds {
       meter?.isMeasured ? { site, ms: Math.max(1, meter.ownDelayMs - this.#turnOf(site)) } : [],
     )
     return slowPaths(paths, this.#latest.spreadMs).map(({ site }) => site)
+  }
+
+  /** The bytes a millisecond that this site can send to each other site: see `sendingRate`. */
+  get sendingRate(): number | undefined {
+    return sendingRate(
+      [...this.#feeds].flatMap(([site, { meter }]) => (meter?.isMeasured ? { meter, turnMs: this.#turnOf(site) } : [])),
+    )
   }
 
   /** The site whose link limits the size of updates. If all paths are alike, it is this site. */

@@ -32,6 +32,21 @@ export function slowPaths<Path extends { ms: number }>(paths: readonly Path[], s
 }
 
 /**
+ * Returns the bytes a millisecond that a site's link carries to each of its partners at once, or undefined if updates
+ * arrive too soon to tell. Neither a few paths that are slow at their far end count, nor a few within one building.
+ * @param paths each path's meter, and the milliseconds by which its updates leave late on purpose
+ */
+export function sendingRate(paths: readonly { meter: LinkMeter; turnMs: number }[]): number | undefined {
+  const rates = paths.map(({ meter }) => meter.bytesPerMs).sort((a, b) => b - a)
+  // The k quickest paths together carry k times what the last of them does, whether they share the link or take turns.
+  const together = rates.map((rate, i) => (2 * (i + 1) < paths.length ? 0 : (i + 1) * rate))
+  // Staggered sends leave the link idle in between, so there one path says more.
+  const single = lowerMedian(paths.map(({ meter, turnMs }) => meter.bytes / Math.max(1, meter.delayMs - turnMs)))
+  const rate = Math.max(single, ...together) / paths.length
+  return lowerMedian(paths.map(({ meter }) => meter.bytes)) / rate > LEAST_DELAY_MS / 2 ? rate : undefined
+}
+
+/**
  * Finds how much the path to one site carries, from the time that updates take to be confirmed. Like delay-based TCP, it needs no probes
  * and yields to other traffic, such as that to the other sites.
  */
@@ -68,6 +83,11 @@ export class LinkMeter {
    */
   get ownDelayMs(): number {
     return this.isMeasured ? (this.delayMs * this.#mean.own) / this.#mean.bytes : 0
+  }
+
+  /** The mean bytes that arrive within `delayMs`: an update, and those ahead of it. */
+  get bytes(): number {
+    return this.#mean.bytes
   }
 
   /** The rate at which the path carries updates; 0 before any measurement. */

@@ -247,7 +247,8 @@ export class OwnChange {
       return { ...chunk, low, high, count: low + high > 0 ? chunk.count : 0 }
     })
     const growth = growthOver(schedule.period)
-    const claims = { weight: contribution?.weight() ?? 0, affordable: schedule.affordable }
+    const { affordable, pace } = schedule
+    const claims = { weight: contribution?.weight() ?? 0, affordable, linkMs: pace.claimedMs }
     const notes = { statistics, change, sketches: outer.sketches, directions: new Int8Array(), sums: new Uint8Array() }
     return { part: range, chunks, size: selected.norm / growth, scale: factor * growth, ...claims, ...notes }
   }

@@ -72,7 +72,7 @@ export const holdingsSchema = logCounts.extend({
  *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
  */
 export const SPARSE_PROTOCOL = declareProtocol({
-  id: '/murmuration/sparse/4.0.0',
+  id: '/murmuration/sparse/5.0.0',
   schemas: {
     request: requestSchema,
     position: positionSchema,

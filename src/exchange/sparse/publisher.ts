@@ -58,6 +58,8 @@ export class Publisher {
   /** The index of the range whose turn it is in the final flush; undefined before that. */
   #flushed: number | undefined
   #isExtracting = false
+  /** The ranges whose update has begun, and is not published yet. */
+  readonly #unpublished = new Set<Range>()
   #hasWarned = false
 
   constructor(components: SparseComponents & SparseState & { feeds: Feeds }) {
@@ -73,6 +75,11 @@ export class Publisher {
 
   get isIdle(): boolean {
     return this.#due.size + this.#busy.size + this.#background.size === 0
+  }
+
+  /** Whether all updates that were due have been published, and have reached all sites. */
+  get isThrough(): boolean {
+    return this.#due.size + this.#unpublished.size === 0 && this.#c.feeds.isDrained
   }
 
   get delivered(): number | undefined {
@@ -137,6 +144,7 @@ export class Publisher {
     for (const range of this.#due.keys()) {
       if (!this.#hasRoom(range) || this.#c.isHeld?.() || feeds.isCongested(schedule.intervalMs)) break
       this.#due.delete(range)
+      this.#unpublished.add(range)
       this.#begin(range, () => this.#publishAndRebase(range))
     }
     const backlog = this.#flushed === undefined ? BACKLOG * (1 + sites().length) : 0
@@ -202,6 +210,7 @@ export class Publisher {
     this.#late.delete(range)
     const release = (): void => {
       this.#busy.delete(range)
+      this.#unpublished.delete(range)
       this.#change.work.release(range)
       this.#c.sum.changed.notifyAll()
       this.advance()
@@ -241,6 +250,7 @@ export class Publisher {
     const density = schedule.density(range, Math.max(bytes / 2, left))
     const update = await this.#change.extract(range, { density, steps, proposes })
     const number = await this.#change.publish(update, signed => feeds.onPublished(signed, schedule.spreadMs))
+    this.#unpublished.delete(range)
     await this.#awaitOthers(range, number)
     const [, { moved }] = await Promise.all([this.#change.mixMoments(range), this.#change.rebase(range)])
     this.#watch(

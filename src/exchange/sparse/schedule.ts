@@ -3,8 +3,8 @@ import type { ProcessorTime } from '../../core/machine/processor-time.ts'
 import { median } from '../../core/math/median.ts'
 import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import type { Feeds } from './feeds.ts'
+import { LinkPace, type LinkPaceComponents } from './link-pace.ts'
 import type { Range } from './ranges.ts'
-import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import { bytesFor, DENSITY, densityFor } from './update.ts'
 
 /** The longest automatic period. A period is the number of local steps in which a site publishes every range once. */
@@ -50,6 +50,9 @@ const GROWTH_ALONE = 1.005
  */
 const REVIEW = { steps: 3, ms: 1000, remembered: 5 }
 
+/** A pace that is slower by this factor makes the earlier reviews void. */
+const MUCH_SLOWER = 1.5
+
 /** The milliseconds for which a missing site is expected back. */
 const ABSENCE_MS = 600_000
 
@@ -68,9 +71,8 @@ const SPREAD = 3 / 4
  */
 const BESIDE_ACTIVATIONS = 2 / 3
 
-interface ScheduleComponents extends SparseComponents {
-  sum: Pick<SharedSum, 'claimsOf'>
-  feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck' | 'takesMerged'>
+interface ScheduleComponents extends LinkPaceComponents {
+  feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck' | 'takesMerged' | 'sendingRate'>
 }
 
 /**
@@ -91,6 +93,8 @@ export class Schedule {
   period: number
   /** The period that the user has set, or else the longest automatic one. */
   readonly longestPeriod: number
+  /** How long the steps wait for the links. A period that the user has set turns that off. */
+  readonly pace: LinkPace
   readonly #c: ScheduleComponents
   readonly #isAutomatic: boolean
   /** The longest range, for which densities and sizes are planned. */
@@ -107,8 +111,8 @@ export class Schedule {
   #bytes: number
   /** The work that the processor currently affords, as a multiple of `BASIC`. It buys density first, then frequency. */
   #effort = 1
-  /** The time, step and processor time at the last review. */
-  #reviewed: { at: number; step: number; used: ProcessorTime | undefined } | undefined
+  /** The time, step, processor time and pace at the last review. */
+  #reviewed: { at: number; step: number; used: ProcessorTime | undefined; slowdown: number } | undefined
   /** The most other sites that were present within `ABSENCE_MS`, and when that was last so. */
   #largestSwarm = { sites: 0, at: 0 }
   /** The milliseconds that the trainer has spent on the arithmetic of `sparse` since the last review. */
@@ -121,6 +125,7 @@ export class Schedule {
     this.#isAutomatic = every === 'auto'
     this.period = this.longestPeriod = every === 'auto' ? USUAL_PERIOD : every
     this.#longest = components.ranges.reduce((a, b) => (b.length > a.length ? b : a))
+    this.pace = new LinkPace(components, components.ranges.length * bytesFor(this.#longest, DENSITY.most))
     this.#bytes = Math.max(BYTES.firstLeast, BYTES.first * this.#longest.length)
   }
 
@@ -153,6 +158,7 @@ export class Schedule {
   onStep(step: number): Range[] {
     const { ranges, clock, sites, sum, progress, feeds } = this.#c
     if (this.#stepsAt.push(clock.now()) > RECENT) this.#stepsAt.shift()
+    if (this.#isAutomatic) this.pace.onStep(step, this.#ownBytes)
     this.#review(step)
     if (this.#isAutomatic) {
       // A site that has made over twice as many steps is left out: its steps are so short that it can take this site's
@@ -196,7 +202,7 @@ export class Schedule {
 
   /** Returns the density at which an update of a range has about these bytes, or less if the processor is the limit. */
   density(range: Range, bytes: number): number {
-    return densityFor(range, bytes, Math.min(DENSITY.most, (this.#effort * BASIC.entries) / range.length))
+    return densityFor(range, bytes, Math.min(DENSITY.most, (this.#pacedEffort * BASIC.entries) / range.length))
   }
 
   /** Returns the density of an update in the final flush, when the processor has nothing else to do. */
@@ -237,11 +243,35 @@ export class Schedule {
     return Math.max(1, this.#c.ranges.length / this.period)
   }
 
-  /** The mean duration of the recent steps, without the longest, which may have been a pause. */
+  /** The bytes that the updates of one step would have on a fast link. */
+  get #ownBytes(): number {
+    const density = DENSITY.most * Math.min(1, this.#effort / this.#densestEffort)
+    return (this.#c.ranges.length * bytesFor(this.#longest, density)) / this.#periodAt(this.#effort)
+  }
+
+  /** The effort in use. Steps that wait for the link leave the processor time for that much more work. */
+  get #pacedEffort(): number {
+    return Math.max(this.#effort, this.pace.slowdown)
+  }
+
+  /** The effort at which the longest range reaches the highest density. Only effort beyond it shortens the period. */
+  get #densestEffort(): number {
+    return Math.max(1, (DENSITY.most * this.#longest.length) / BASIC.entries)
+  }
+
+  #periodAt(effort: number): number {
+    return Math.max(1, Math.round(this.#basicPeriod() / Math.max(1, effort / this.#densestEffort)))
+  }
+
+  /**
+   * The mean duration of the recent steps, without the longest, which may have been a pause. If the links set a slower
+   * pace, it is that, so that updates grow to fill it.
+   */
   get stepMs(): number {
     const gaps = this.#stepsAt.slice(1).map((at, i) => at - this.#stepsAt[i]!)
     const usual = gaps.sort((a, b) => b - a).slice(gaps.length > 2 ? 1 : 0)
-    return usual.length === 0 ? 1000 : Math.max(1, usual.reduce((sum, gap) => sum + gap, 0) / usual.length)
+    const mean = usual.length === 0 ? 1000 : usual.reduce((sum, gap) => sum + gap, 0) / usual.length
+    return Math.max(1, mean, this.pace.stepMs)
   }
 
   /** Adapts the effort to the processor's load, and derives the affordable period, if a review is due. */
@@ -249,22 +279,24 @@ export class Schedule {
     const { clock, processorTime } = this.#c
     const [last, at] = [this.#reviewed, clock.now()]
     const leastMs = Math.max(REVIEW.ms, this.intervalMs)
-    if (last && (Math.abs(step - last.step) < REVIEW.steps || at - last.at < leastMs)) return
+    // The first steps of a short run teach the most, so a much slower pace takes effect at once.
+    const { slowdown } = this.pace
+    if (last && slowdown > MUCH_SLOWER * last.slowdown) this.#periods.length = 0
+    else if (last && (Math.abs(step - last.step) < REVIEW.steps || at - last.at < leastMs)) return
     const used = processorTime?.()
-    this.#reviewed = { at, step, used }
-    const basicPeriod = this.#basicPeriod()
-    // The effort at which the longest range reaches the highest density. Only effort beyond it shortens the period.
-    const forDensity = Math.max(1, (DENSITY.most * this.#longest.length) / BASIC.entries)
-    const load = last ? this.#load(at - last.at, last.used, used) : 1
+    this.#reviewed = { at, step, used, slowdown }
+    const forDensity = this.#densestEffort
+    // While the pace pays for the work, the load says nothing about what the processor affords without it.
+    const load = last && slowdown <= this.#effort ? this.#load(at - last.at, last.used, used) : 1
     this.#trainerMs = { processor: 0, accelerator: 0 }
     if (load > 1) this.#effort /= Math.min(2, load)
     else if (load < RISES_BELOW) this.#effort *= Math.min(2, 1 / Math.sqrt(load))
-    this.#effort = this.#awaitsSite(at) ? 1 : Math.max(1, Math.min(forDensity * basicPeriod, this.#effort))
-    const byProcessor = Math.round(basicPeriod / Math.max(1, this.#effort / forDensity))
+    this.#effort = this.#awaitsSite(at) ? 1 : Math.max(1, Math.min(forDensity * this.#basicPeriod(), this.#effort))
+    const byProcessor = this.#periodAt(this.#pacedEffort)
     const byLink = this.#linkPeriod()
     if (this.#periods.push(Math.max(byProcessor, byLink)) > REVIEW.remembered) this.#periods.shift()
     this.affordable = Math.min(USUAL_PERIOD, median(this.#periods))
-    if (this.#effort < forDensity) this.#limit = 'processor'
+    if (this.#pacedEffort < forDensity) this.#limit = 'processor'
     else if (!this.#isAutomatic || this.affordable === 1) this.#limit = 'none'
     else this.#limit = byLink > byProcessor ? 'link' : 'processor'
   }
@@ -304,7 +336,9 @@ export class Schedule {
     const period = Math.min(dense, Math.max(ranges.length, periodFor(BYTES.worthwhile)))
     // On a link with much room, the budget is low only because little was sent, so half the period is tried.
     const most = feeds.hasRoom(this.intervalMs) ? this.period / 2 : Infinity
-    return Math.ceil(Math.max(1, Math.min(most, period), feeds.roundTripMs / this.stepMs))
+    // Where the steps wait for the link, rarer updates would only leave it idle.
+    const paced = this.pace.longestPeriod(this.stepMs)
+    return Math.ceil(Math.max(1, Math.min(most, period, paced), feeds.roundTripMs / this.stepMs))
   }
 
   /** Whether a site is missing or joining. Extra updates would push those that it needs out of the stores. */

@@ -41,7 +41,7 @@ export interface SparseComponents extends AveragerComponents {
 export type Notes = Pick<Update, 'statistics' | 'change' | 'sketches' | 'directions' | 'sums'>
 
 /** What a site's latest update said about the site. */
-type Claims = Pick<Update, 'weight' | 'affordable'>
+type Claims = Pick<Update, 'weight' | 'affordable' | 'linkMs'>
 
 /**
  * The shared model of `sparse` averaging as this site knows it: the starting parameters plus all updates that it holds.
@@ -171,9 +171,9 @@ export class SharedSum {
     const notes = this.#notes[update.part.index]!
     const sums = (update.sums.length === 0 && notes.get(author)?.sums) || update.sums.slice()
     const directions = (update.directions.length === 0 && notes.get(author)?.directions) || update.directions
-    const { statistics, change, sketches, weight, affordable } = update
+    const { statistics, change, sketches, weight, affordable, linkMs } = update
     remember(notes, author, { statistics, change, sketches, directions, sums }, MOST_SITES)
-    remember(this.#claims, author, { weight, affordable }, MOST_SITES)
+    remember(this.#claims, author, { weight, affordable, linkMs }, MOST_SITES)
   }
 
   claimsOf(site: PeerId): Claims | undefined {

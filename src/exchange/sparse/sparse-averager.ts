@@ -12,6 +12,7 @@ import type {
   AveragingCounters,
   ExchangeOutcome,
   FlushInit,
+  LinkPacing,
   SharedModel,
 } from '../averager.ts'
 import { ExchangeRefused } from '../failure.ts'
@@ -46,8 +47,9 @@ const MS = {
 }
 
 /**
- * The final flush may take this share of the time of training, within these milliseconds. If less than `delivered` of
- * the site's change has reached the model by then, a run of under `shortSteps` goes on up to `LONGEST_FLUSH_MS`.
+ * The final flush may take this share of the time of training, within these milliseconds, or longer where the steps have
+ * waited for this site's link. Where they have not, as for one slow link among fast ones, and less than `delivered` of the
+ * site's change has reached the model by then, a run of under `shortSteps` goes on up to `LONGEST_FLUSH_MS`.
  */
 const FLUSH = { share: 0.1, leastMs: 20_000, mostMs: 120_000, delivered: 0.9, shortSteps: 1000 }
 
@@ -161,6 +163,10 @@ export class SparseAverager implements Averager, SharedModel {
     return { ...(this.#lastState ?? this.#training), delivered: delivered * this.#feeds.confirmedShare }
   }
 
+  get pacing(): LinkPacing | undefined {
+    return this.#c.schedule.pace.pacing
+  }
+
   get isInexact(): boolean {
     return this.#c.sum.version.isInexact ?? false
   }
@@ -246,10 +252,11 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   async flush(signal: AbortSignal, mostMs = Infinity, init: FlushInit = {}): Promise<void> {
-    const { clock } = this.#c
+    const { clock, schedule } = this.#c
     const began = clock.now()
     const share = FLUSH.share * (began - (this.#firstStepAt ?? began))
-    const ms = Math.min(mostMs, FLUSH.mostMs, Math.max(FLUSH.leastMs, share))
+    const wasPaced = !init.isUrgent && this.pacing !== undefined && !schedule.pace.isLeftBehind(schedule.stepMs)
+    const ms = Math.min(mostMs, wasPaced ? LONGEST_FLUSH_MS : FLUSH.mostMs, Math.max(FLUSH.leastMs, share))
     const sendRest = (limitMs: number): Promise<void> => {
       const isDone = (): boolean => {
         // `Publisher.delivered` would stop short of the end, since the flush leaves the outer learning rate out.
@@ -263,7 +270,7 @@ export class SparseAverager implements Averager, SharedModel {
     if (!this.#running || this.#resetting || !this.#isShared || this.#feeds.usualBacklog > 0) return
     await sendRest(ms)
     const { step, delivered = 1 } = this.#publisher
-    if (!init.isUrgent && step < FLUSH.shortSteps && delivered < FLUSH.delivered)
+    if (!init.isUrgent && !wasPaced && step < FLUSH.shortSteps && delivered < FLUSH.delivered)
       await sendRest(began + Math.min(mostMs, LONGEST_FLUSH_MS) - clock.now())
     await this.#publishAll(signal)
   }
@@ -282,8 +289,16 @@ export class SparseAverager implements Averager, SharedModel {
   }
 
   overdue(steps: number, signal: AbortSignal): Promise<void> | undefined {
-    if (this.#publisher.lag <= Math.max(steps, MOST_LAG * this.#c.schedule.period)) return undefined
-    return this.#await(() => this.#publisher.lag === 0, SILENCE_MS, signal)
+    const { pace, period } = this.#c.schedule
+    const { waitMs } = pace
+    // No step waits for an idle link, so a pace that was measured too slow costs little.
+    const waiting =
+      this.#publisher.lag > Math.max(steps, MOST_LAG * period)
+        ? this.#await(() => this.#publisher.lag === 0, SILENCE_MS, signal)
+        : waitMs > 0 && !this.#publisher.isThrough && this.#await(() => this.#publisher.isThrough, waitMs, signal)
+    if (waiting) return waiting.then(() => pace.onReleased())
+    pace.onReleased()
+    return undefined
   }
 
   async reset(version?: LogCounts, values?: LongSource): Promise<void> {
@@ -447,10 +462,11 @@ export class SparseAverager implements Averager, SharedModel {
   /** Waits up to `ms` for a condition, and goes on publishing while no steps are made. It never rejects. */
   async #await(isDone: () => boolean, ms: number, signal: AbortSignal): Promise<void> {
     const { clock, sum, sites } = this.#c
-    for (const end = clock.now() + ms; !signal.aborted && clock.now() < end; await sum.changed.wait(MS.look, signal)) {
+    for (const end = clock.now() + ms; !signal.aborted && clock.now() < end; ) {
       if (this.#running) this.#feeds.follow(sites())
       this.#publisher.advance()
       if (isDone()) return
+      await sum.changed.wait(Math.min(MS.look, Math.ceil(end - clock.now())), signal)
     }
   }
 }

@@ -22,7 +22,7 @@ export const DENSITY = { least: 1 / 4096, most: 1 / 8, flush: 1 / 4 }
 /** The limit on every number in an update but statistics. No run is long enough to add such numbers up to infinity. */
 const LARGEST = 1e18
 
-const HEADER_BYTES = 20
+const HEADER_BYTES = 24
 const CHUNK_HEADER_BYTES = 10
 
 export interface Update {
@@ -31,6 +31,8 @@ export interface Update {
   weight: number
   /** The author's `Schedule.affordable`, up to 255. */
   affordable: number
+  /** The author's `LinkPace.claimedMs`. */
+  linkMs: number
   /**
    * The size that the update would have had without clipping. `scale` relates its norm to its real size: see
    * `UpdateBound`.
@@ -79,6 +81,7 @@ export function encodeUpdate(update: Update): Uint8Array {
     part: range,
     weight,
     affordable,
+    linkMs,
     size,
     scale,
     change,
@@ -90,7 +93,8 @@ export function encodeUpdate(update: Update): Uint8Array {
   } = update
   const counts = Uint16Array.of(range.index, ...chunks.map(({ count }) => count))
   const filled = chunks.filter(({ count }) => count > 0)
-  const numbers = Float32Array.of(weight, size, scale, change, ...filled.flatMap(({ low, high }) => [low, high]))
+  const levels = filled.flatMap(({ low, high }) => [low, high])
+  const numbers = Float32Array.of(weight, size, scale, change, linkMs, ...levels)
   const small = Uint8Array.of(affordable, Number(directions.length > 0))
   const entries = filled.flatMap(({ places, codes }) => [places, codes])
   const pieces = [counts, numbers, statistics, ...entries, small, sketches, directions, sums]
@@ -124,14 +128,14 @@ export async function decodeUpdate(
   if (!range) throw invalid('names no part of the model')
   const counts = new Uint16Array(aligned(2 * range.chunks.length))
   const filled = range.chunks.flatMap((span, i) => (counts[i] ? { ...span, count: counts[i] } : []))
-  const numbers = new Float32Array(aligned(16 + 8 * filled.length))
+  const numbers = new Float32Array(aligned(20 + 8 * filled.length))
   const statistics = new Float32Array(aligned(4 * lengthOf(range.statistics)))
   if (!numbers.every(value => value >= 0 && value <= LARGEST) || !allFinite(statistics))
     throw invalid('has a number out of range')
   const chunks = filled.map((chunk, i) => ({
     ...chunk,
-    low: onGrid(numbers[4 + 2 * i]!),
-    high: onGrid(numbers[5 + 2 * i]!),
+    low: onGrid(numbers[5 + 2 * i]!),
+    high: onGrid(numbers[6 + 2 * i]!),
     places: take(placesLength(chunk.count, chunk.end - chunk.start)),
     codes: take(Math.ceil(chunk.count / 4)),
   }))
@@ -141,8 +145,9 @@ export async function decodeUpdate(
   const sums = body.subarray(at)
   if (sums.length > 0 && sums.length !== sumsLength(range)) throw invalid('has the wrong length')
   await inTurns(clock, chunks, chunk => checkPlaces(chunk, simd))
-  const [weight = 0, size = 0, scale = 0, change = 0] = numbers
-  return { part: range, weight, affordable, size, scale, change, chunks, statistics, sketches, directions, sums }
+  const [weight = 0, size = 0, scale = 0, change = 0, linkMs = 0] = numbers
+  const claims = { weight, affordable, linkMs }
+  return { part: range, ...claims, size, scale, change, chunks, statistics, sketches, directions, sums }
 }
 
 /** Returns the Euclidean norm of an update's entries. */

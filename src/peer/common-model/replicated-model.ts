@@ -10,7 +10,7 @@ import {
   withHashes,
 } from '../../core/vectors/long-vector.ts'
 import { scratchOf } from '../../core/vectors/parameters.ts'
-import type { SharedModel } from '../../exchange/averager.ts'
+import type { LinkPacing, SharedModel } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { bareState, type ModelState, restoreModel } from '../../run/checkpoint/model-state.ts'
 import { finishTogether } from '../ending/finish.ts'
@@ -164,6 +164,10 @@ export class ReplicatedModel extends AveragedModel {
   override async permit(signal: AbortSignal): Promise<number> {
     if (this.progress.plan.cut.aborted) return Infinity
     return Math.min(this.c.member.progress.step + FORK_STEPS, await super.permit(signal))
+  }
+
+  get pacing(): LinkPacing | undefined {
+    return this.#replica.pacing
   }
 
   overdue(steps: number, signal: AbortSignal): Promise<void> | undefined {

@@ -4,6 +4,7 @@ import type { LogCounts } from '../../core/events/log-counts.ts'
 import type { ModelVersion } from '../../core/model/model-version.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { hashLong, type LongSource, type LongVector, release } from '../../core/vectors/long-vector.ts'
+import type { LinkPacing } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
 import type { FetchedState } from '../transfer/fetch-state.ts'
@@ -130,6 +131,8 @@ export interface CommonModel extends ModelLender {
    * exchanges show the lag.
    */
   overdue?(steps: number, signal: AbortSignal): Promise<void> | undefined
+  /** The pace that `overdue` keeps, while the links set it. */
+  readonly pacing?: LinkPacing | undefined
   /** What this site's reports say about its step under way. */
   readonly stepping: SiteReport['progress']
   /** Whether a site with this report has begun a step that needs this one. */

@@ -97,14 +97,16 @@ export class Mixing {
   }
 
   async #waitFor(traffic: Promise<unknown>, signal: AbortSignal): Promise<void> {
-    const { clock, waits, onChange } = this.#c
+    const { clock, waits, onChange, common } = this.#c
     const began = clock.now()
+    // A site whose link sets its pace waits after every step, and says so in its usual reports.
+    const isNews = !common.pacing
     this.isWaiting = true
-    onChange()
+    if (isNews) onChange()
     // The wait only paces the site, so it just ends when the signal fires or the traffic fails.
     await abortable(traffic, signal).catch(() => {})
     waits.add('networkMs', clock.now() - began)
     this.isWaiting = false
-    onChange()
+    if (isNews) onChange()
   }
 }

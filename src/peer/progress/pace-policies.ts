@@ -49,9 +49,10 @@ const paced = ({ plan, pacer, mixing, member, common }: PolicyComponents): PaceP
     const look = nextLook(plan, step)
     const last = await pacer.permit(step, signal)
     await mixing.awaitIfOverdue(signal)
+    if (common.pacing) return step + 1
     return common.hasAveragingRounds ? Infinity : Math.min(last, look)
   },
-  progress: () => ({ done: plan.done, ...(mixing.isWaiting && { waitsForNetwork: true }) }),
+  progress: () => ({ done: plan.done, ...((mixing.isWaiting || common.pacing) && { waitsForNetwork: true }) }),
   isReportDue: ({ share, steps }) => share >= REPORTED.share || steps >= REPORTED.steps,
 })
 
