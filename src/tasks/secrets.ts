@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs'
 import { decodeWhole } from '../compute/data/files/decode-text.ts'
 import { messageOf, usage } from '../core/errors.ts'
 import { expandHome } from '../core/files/home-directory.ts'
+import { readSmallFileSync } from '../core/files/read-small-file.ts'
 
 /**
  * Reads a secret from a variable, or from the file that `<variable>_FILE` names. Arguments would show in `ps`.
@@ -18,7 +18,7 @@ export function readSecret(variable: string, env: NodeJS.ProcessEnv = process.en
 
 function readSecretFile(variable: string, path: string): string {
   try {
-    return decodeWhole(readFileSync(expandHome(path)))
+    return decodeWhole(readSmallFileSync(expandHome(path)))
   } catch (error) {
     throw usage(`Could not read ${variable}_FILE: ${messageOf(error)}`)
   }

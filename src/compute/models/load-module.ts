@@ -1,9 +1,10 @@
-import { readFileSync, realpathSync } from 'node:fs'
+import { realpathSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { sha256Of } from '../../core/bytes/sha256.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
+import { MOST_BYTES, readSmallFileSync } from '../../core/files/read-small-file.ts'
 import { FORMER_PACKAGE } from '../../run/migrations/model-file.ts'
 import { moduleError } from './module-error.ts'
 
@@ -108,7 +109,7 @@ function ownCopy(specifier: string, { path, kind = 'model' }: ModuleFile): strin
 
 function readModule(path: string, kind: string): Buffer {
   try {
-    return readFileSync(path)
+    return readSmallFileSync(path, MOST_BYTES.long)
   } catch (cause) {
     throw missing(path, (cause as Error).message, cause, kind)
   }

@@ -3,12 +3,12 @@ import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { closest, distance } from 'fastest-levenshtein'
 import { stringify } from 'yaml'
-import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { isWheel, requireEngine } from '../../core/distribution.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
+import { readYamlFile } from '../../run/specification/read-yaml-file.ts'
 import { type Experiment, readExperiment } from './experiment.ts'
-import type { ExperimentFile } from './experiment-schema.ts'
+import { type ExperimentFile, MAXIMUM_BYTES } from './experiment-schema.ts'
 
 const FOLDER = fileURLToPath(new URL('../../../experiments/', import.meta.url))
 
@@ -44,7 +44,8 @@ async function loadObject(file: ExperimentFile, overrides: readonly Override[]):
 async function loadFile(nameOrPath: string, overrides: readonly Override[]): Promise<Experiment> {
   const names = await shippedExperiments()
   const path = names.includes(nameOrPath) ? `${FOLDER}${nameOrPath}.yaml` : nameOrPath
-  const text = await readEditedFile(path).catch((cause: NodeJS.ErrnoException) => {
+  const text = await readYamlFile(path, MAXIMUM_BYTES).catch((cause: NodeJS.ErrnoException) => {
+    if (cause instanceof MurmurError) throw cause
     if (/^[\w-]+$/.test(nameOrPath)) requireEngine('`experiment`')
     throw new MurmurError({
       code: 'USAGE',

@@ -1,5 +1,6 @@
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { followFile } from '../../core/files/follow-file.ts'
+import { MOST_BYTES } from '../../core/files/read-small-file.ts'
 import { failedTo } from '../../core/files/storage.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { AdmissionGate } from '../../network/admission.ts'
@@ -43,6 +44,6 @@ function isFile(entry: string): boolean {
 
 /** Returns the entries of a list file, one a line, without the comments that begin with `#`. */
 async function linesOf(path: string): Promise<string[]> {
-  const text = await readEditedFile(path).catch(failedTo('read', path))
+  const text = await readEditedFile(path, MOST_BYTES.long).catch(failedTo('read', path))
   return text.split('\n').flatMap(line => line.replace(/#.*/, '').trim() || [])
 }

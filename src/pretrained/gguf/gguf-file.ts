@@ -1,7 +1,8 @@
-import { open, readFile } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { startSha256 } from '../../core/bytes/sha256.ts'
+import { MOST_BYTES, readSmallFile } from '../../core/files/read-small-file.ts'
 import type { ReadableFile } from '../../core/files/readable-file.ts'
 import { rememberedHash, rememberedHashOf } from '../../core/files/remembered-hash.ts'
 import { isErrno, storageError } from '../../core/files/storage.ts'
@@ -45,7 +46,8 @@ export async function withGgufFile<T>(path: string, task: (file: GgufFile) => Pr
   }
 }
 
-export const readIndex = async (path: string): Promise<GgufShard[]> => parseIndex(await readFile(path, 'utf8'), path)
+export const readIndex = async (path: string): Promise<GgufShard[]> =>
+  parseIndex(String(await readSmallFile(path, MOST_BYTES.long)), path)
 
 export const shardPath = (index: string, { sha256 }: GgufShard): string =>
   join(dirname(index), sha256 + SHARD_EXTENSION)

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
+import { MOST_BYTES } from '../../core/files/read-small-file.ts'
 import { failedTo, ignoreErrno } from '../../core/files/storage.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { tagWholeFloat } from './config-floats.ts'
@@ -10,7 +11,9 @@ const objectSchema = z.record(z.string(), z.unknown())
 /** Reads a file of a model's folder; undefined if it is missing. @throws MurmurError `STORAGE_FAILED` */
 export async function readText(folder: string, name: string): Promise<string | undefined> {
   const path = join(folder, name)
-  return await readEditedFile(path).catch(ignoreErrno('ENOENT', 'ENOTDIR')).catch(failedTo('read', path))
+  return await readEditedFile(path, MOST_BYTES.long)
+    .catch(ignoreErrno('ENOENT', 'ENOTDIR'))
+    .catch(failedTo('read', path))
 }
 
 /**

@@ -2,6 +2,7 @@ import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
+import { MOST_BYTES } from '../../core/files/read-small-file.ts'
 import { storageError } from '../../core/files/storage.ts'
 import { parseJson } from '../../core/parse-json.ts'
 import { type ModelMarks, marksIn } from '../model-marks.ts'
@@ -54,7 +55,7 @@ const indexSchema = z.object({ weight_map: z.record(z.string(), z.string()) })
 
 /** Returns the files that an index names. @throws MurmurError `CHECKPOINT_INVALID` unless they are beside it */
 export async function filesOf(index: string): Promise<string[]> {
-  const content = await readEditedFile(index).catch((error: Error) => {
+  const content = await readEditedFile(index, MOST_BYTES.long).catch((error: Error) => {
     throw invalidCheckpoint(index, error.message)
   })
   const { data } = indexSchema.safeParse(parseJson(content))

@@ -1,5 +1,4 @@
 import { dirname, join } from 'node:path'
-import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { storedRuns } from '../checkpoint/successor.ts'
@@ -10,6 +9,7 @@ import { withModelFile } from './model-file.ts'
 import { droppedSettings, type Override, overridden } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
 import { hasFrozenA } from './private-defaults.ts'
+import { readYamlFile } from './read-yaml-file.ts'
 import { withRuleFile } from './rule-file.ts'
 import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { isStoredYaml } from './stored-yaml.ts'
@@ -134,8 +134,9 @@ async function requireOwnPaths(path: string, specification: RunSpecification): P
 
 async function read(path: string): Promise<string> {
   try {
-    return await readEditedFile(path)
+    return await readYamlFile(path, MAXIMUM_BYTES)
   } catch (cause) {
+    if (cause instanceof MurmurError) throw cause
     const { code, message } = cause as NodeJS.ErrnoException
     throw new MurmurError({
       code: 'USAGE',

@@ -2,6 +2,7 @@ import { parseDocument } from 'yaml'
 import * as z from 'zod'
 import { MurmurError, messageOf } from '../../../core/errors.ts'
 import { DETAIL_KINDS } from '../../../core/events/personal-details.ts'
+import { MOST_BYTES } from '../../../core/files/read-small-file.ts'
 import { storageError } from '../../../core/files/storage.ts'
 import { withoutEscapes } from '../files/invalid-data.ts'
 import { readEditedFile } from '../files/read-edited-file.ts'
@@ -44,12 +45,12 @@ function isPattern(source: string): boolean {
 export async function readRules({ names, rules }: Redaction): Promise<Rules & { names: string[] }> {
   return {
     ...(rules ? parseRules(await read('the redaction rules', rules), rules) : rulesSchema.parse({})),
-    names: names ? parseNames(await read('the names', names), names) : [],
+    names: names ? parseNames(await read('the names', names, MOST_BYTES.long), names) : [],
   }
 }
 
-const read = (what: string, path: string): Promise<string> =>
-  readEditedFile(path).catch((error: unknown) => {
+const read = (what: string, path: string, most?: number): Promise<string> =>
+  readEditedFile(path, most).catch((error: unknown) => {
     if (!(error as NodeJS.ErrnoException).syscall) throw invalidIn(path, messageOf(error))
     throw storageError(`read ${what}`, path, error)
   })
