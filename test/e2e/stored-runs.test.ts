@@ -380,7 +380,7 @@ for (const [release, name] of [
         ),
       )
     const before = await columns()
-    await murmur('experiment', `${name}.yaml`, '-d', name, '--parallel', '1')
+    await murmur('experiment', `${name}/specification.yaml`, '-d', name, '--parallel', '1')
     for (const [i, after] of (await columns()).entries())
       t.deepEqual(new Set(before[i]).difference(new Set(after)), new Set())
   })

@@ -7,7 +7,6 @@ import { merged } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn, wrongValue } from '../../core/settings/problems.ts'
 import type { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import type { linksSchema } from '../../network/simulation/links.ts'
-import { migrateExperiment } from '../../run/migrations/experiment.ts'
 import { withImpliedAlgorithm } from '../../run/specification/implied-kinds.ts'
 import { type Override, overridden, overrideError } from '../../run/specification/overrides.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
@@ -135,7 +134,7 @@ export function parseExperiment(
   { recordings = noRecording, overrides: given = [], folder: fileFolder }: ParseExperimentInit = {},
 ): Experiment {
   const source = new YamlSource(text, path, MAXIMUM_BYTES)
-  const value = migrateExperiment(source.value())
+  const value = source.value()
   const parsed = experimentSchema.safeParse(value)
   if (!parsed.success) throw source.problem(problemsIn(experimentSchema, value, parsed.error))
   const definition = parsed.data

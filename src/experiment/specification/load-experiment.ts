@@ -5,6 +5,7 @@ import { closest, distance } from 'fastest-levenshtein'
 import { stringify } from 'yaml'
 import { isWheel, requireEngine } from '../../core/distribution.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { migrateExperiment } from '../../run/migrations/experiment.ts'
 import type { Override } from '../../run/specification/overrides.ts'
 import { readYamlFile } from '../../run/specification/read-yaml-file.ts'
 import { type Experiment, readExperiment } from './experiment.ts'
@@ -57,7 +58,7 @@ async function loadFile(nameOrPath: string, overrides: readonly Override[]): Pro
       cause,
     })
   })
-  return await readExperiment(text, path === nameOrPath ? path : `${nameOrPath}.yaml`, {
+  return await readExperiment(migrateExperiment(text, path), path === nameOrPath ? path : `${nameOrPath}.yaml`, {
     overrides,
     folder: dirname(path),
   })

@@ -1,6 +1,5 @@
 import { isMapping } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn } from '../../core/settings/problems.ts'
-import { withRemovalAdvice } from '../migrations/removed-settings.ts'
 import type { Facts } from './default-rule.ts'
 import { DEFAULTS } from './default-table.ts'
 import { resolveDefaults } from './resolve-defaults.ts'
@@ -25,7 +24,7 @@ export function checkSpecification(given: unknown, file: Facts['file'] = {}): Ch
 function validated(value: unknown, given: unknown): Checked {
   const result = specificationSchema.safeParse(value)
   if (result.success) return { specification: result.data }
-  const problems = problemsIn(specificationSchema, value, result.error).map(withKnownName).map(withRemovalAdvice)
+  const problems = problemsIn(specificationSchema, value, result.error).map(withKnownName)
   return { problems: problems.map(problem => asWritten(problem, given)) }
 }
 

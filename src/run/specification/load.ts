@@ -2,6 +2,7 @@ import { dirname, join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { storedRuns } from '../checkpoint/successor.ts'
+import { refuseFormerPackage } from '../migrations/former-package.ts'
 import { overridesForMaskedRun } from '../migrations/masked-run.ts'
 import { bringsOwnData, dataFiles } from './data-files.ts'
 import { withMasksOfFile } from './inherited-masks.ts'
@@ -73,6 +74,8 @@ export async function loadSpecification(
   if (path !== undefined && data === undefined) await requireOwnPaths(path, parsed)
   const folder = path === undefined ? '.' : dirname(path)
   const { specification, model } = withModelFile(parsed, modelPath, folder)
+  if (resumes && model && specification.model.kind === 'module' && !isStoredFile(text, path))
+    await refuseFormerPackage(model, specification.model.sha256, () => runsToResume(specification.name, resumes))
   const ruleFolder = isSet('averaging.module') ? '.' : path !== undefined && isInRunDirectory(path) ? undefined : folder
   return { ...withRuleFile(specification, rule, ruleFolder), model, directory: defaultDirectory(specification.name) }
 }
@@ -81,13 +84,24 @@ export function defaultDirectory(name: string): string {
   return join('runs', name.replaceAll(/[^\w.-]+/g, '-'))
 }
 
+const isStoredFile = (text: string, path = 'run.yaml'): boolean =>
+  isStoredYaml(text, new YamlSource(text, path, MAXIMUM_BYTES).value())
+
+/** Reads the runs in the directory that a command starts in. */
+function runsToResume(
+  name: string,
+  { directory, moved = same => same }: NonNullable<LoadSpecificationInit['resumes']>,
+): Promise<RunSpecification[]> {
+  return storedRuns(directory ?? moved(defaultDirectory(name)))
+}
+
 /** Whether the directory holds a run with this kind, algorithm or policy. The command that began it must resume it. */
 async function hasStoredChoice(
   run: RunSpecification,
   key: string,
-  { directory, moved = same => same }: NonNullable<LoadSpecificationInit['resumes']>,
+  resumes: NonNullable<LoadSpecificationInit['resumes']>,
 ): Promise<boolean> {
-  const stored = await storedRuns(directory ?? moved(defaultDirectory(run.name)))
+  const stored = await runsToResume(run.name, resumes)
   return stored.some(each => settingAt(each, key) === settingAt(run, key))
 }
 

@@ -188,15 +188,14 @@ test("an algorithm follows its paper in new runs and experiments, and a stored r
   )
 })
 
-test('a run gets the defaults of `start`, with or without `edition: 0.9`', t => {
+test('a run gets the defaults of `start`', t => {
   const data = { kind: 'images', images: 'builtin:digits', partitions: 8 }
   for (const algorithm of ['pairwise', 'fragments']) {
     const run = { model: { kind: 'mlp' }, data, steps: 100, sites: {}, averaging: { algorithm } }
     const started = withoutChoices(resolveDefaults(parseSpecification(JSON.stringify(run)), { start: {} }))
-    for (const edition of [undefined, 0.9, '0.9']) t.deepEqual(withoutChoices(runOf({ edition, run })), started)
+    t.deepEqual(withoutChoices(runOf({ run })), started)
   }
   t.like(runOf({ run: { averaging: { secure: true } } }).averaging, { algorithm: 'all-reduce', secure: true })
-  t.throws(() => experimentOf({ edition: 7 }), { message: /`edition`/ })
 })
 
 test("built-in experiments name no files, and fedavg's gossip has those of a new run", async t => {

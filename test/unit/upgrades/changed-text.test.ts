@@ -62,6 +62,6 @@ test('a stored run with a reader or without paths keeps its id, but a file with 
   t.like(parseCanonical(withoutPaths), { data: { paths: ['own:documents'] } })
   t.is(textChangeOf({ unconfirmed: 'line-ends' }, withReader), 'any')
   t.is(textChangeOf({}, withReader), undefined)
-  t.throws(() => parseSpecification('data: {reader: 3}'), { message: /`data\.reader` .*: remove it, and preview/ })
+  t.throws(() => parseSpecification('data: {reader: 3}'), { message: /`data\.reader`/ })
   t.throws(() => parseSpecification('data: {paths: []}'), { message: /`data\.paths` .*remove it .* --data/ })
 })

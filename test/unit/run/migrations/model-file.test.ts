@@ -1,9 +1,10 @@
-import { writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
 import { buildTrainer } from '../../../../src/compute/trainer/build-trainer.ts'
 import { trainerConfig } from '../../../../src/run/model/trainer-settings.ts'
 import { loadSpecification } from '../../../../src/run/specification/load.ts'
+import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
 import { runFolder } from '../../../support/run-folder.ts'
 
 const MODEL = `
@@ -32,4 +33,15 @@ test.serial('a model file of 0.1 trains, with its tensors in the order and shard
   t.is(trainer.layout.shards.length, 2)
   await trainer.run(2, () => {}, new AbortController().signal)
   t.true((await trainer.save()).parameters.every(Number.isFinite))
+})
+
+test("the package's former name is refused for a new run, and serves the run that pins its file", async t => {
+  const { folder, yaml } = await runFolder(t, { model: { module: './model.mjs' } })
+  await writeFile(join(folder, 'model.mjs'), MODEL)
+  const resumes = { directory: join(folder, 'stored') }
+  await t.throwsAsync(loadSpecification(yaml, { resumes }), { code: 'MODEL_INVALID', message: /import 'murmur-mesh'/ })
+  const { specification } = await loadSpecification(yaml)
+  await mkdir(resumes.directory)
+  await writeFile(join(resumes.directory, 'run.yaml'), storedYaml(specification))
+  t.deepEqual((await loadSpecification(yaml, { resumes })).specification.model, specification.model)
 })
