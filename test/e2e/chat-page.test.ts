@@ -219,6 +219,33 @@ inBrowser('each problem is one line with a way on: too long, busy, gone, and a n
   t.deepEqual(await answers(page).allTextContents(), ['here', 'here'])
 })
 
+inBrowser('the model still reads the earlier turns after a message that was too long by itself', async t => {
+  const { page, generator } = await stage(t, { chat: template, context: 60 })
+  generator.text = 'yes'
+  await say(page, 'first')
+  await done(page, 1)
+  await say(page, 'x'.repeat(70))
+  await page.getByRole('button', { name: 'Leave out earlier messages' }).click()
+  await page.getByRole('button', { name: 'Edit it' }).click()
+  await say(page, 'short')
+  await done(page, 2)
+  t.is(generator.prompts.at(-1), 'u: first\na: yes\nu: short\na: ')
+})
+
+inBrowser('an answer that its server cut off says so, and the page notices that the server is back', async t => {
+  const { page, server, serveAgain } = await stage(t, { chat: template })
+  await page.getByRole('heading', { name: 'whale' }).first().waitFor()
+  await server.stop()
+  // A server that is killed ends its stream without a last event.
+  await page.route('**/completions', route => route.fulfill({ body: 'data: {"choices":[{"text":"Once"}]}\n\n' }))
+  await say(page, 'Tell')
+  await problem(page).getByText('does not answer').waitFor()
+  await serveAgain({})
+  await problem(page).getByText('The server answers again.').waitFor()
+  await page.reload()
+  t.is(await page.locator('.figures').textContent(), 'This answer was cut off')
+})
+
 inBrowser('the conversation is one centred column in text of full size, above the field', async t => {
   const { page, generator } = await stage(t, { chat: template, adapters: ['a-run-with-a-rather-long-name-'.repeat(3)] })
   const column = { desktop: [600, 760], phone: [370, 390] } as const

@@ -13,13 +13,16 @@ import {
   type Turn,
   withLast,
 } from './conversation.ts'
-import { problemOf, type Way } from './problem.ts'
+import { isGone, problemOf, type Way } from './problem.ts'
 import { problemLine } from './problem-line.ts'
 import { requestFor } from './request.ts'
 import { threadView } from './thread-view.ts'
 import { write } from './writing.ts'
 
 const KEYS = { conversation: 'murmuration-conversation', cleared: 'murmuration-cleared' } as const
+
+/** Milliseconds between two looks for a server that does not answer. */
+const LOOK_MS = 3000
 
 /** Creates the chat page, which holds one conversation with a model. The conversation stays in the browser's tab. */
 export function chatPage(answering: AnsweringModel): { start(): void } {
@@ -31,6 +34,7 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
   let writing: { stop: AbortController; before: Turn } | undefined
   /** The turn from which an answer that failed was to be written. */
   let failed: Turn | undefined
+  let looking: ReturnType<typeof setTimeout> | undefined
 
   const form = composer({ send, stop: () => writing?.stop.abort(), chooseModel: begin })
   const thread = threadView({ retry: () => answer({ ...last(), answer: '' }), writeOn: () => answer(last()) })
@@ -82,19 +86,20 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
   /**
    * Lets the model answer the last turn, or continue where its answer ends.
    * @param shorten whether to send only the end of a long text
+   * @param from the first turn that the model reads. It holds only if an answer comes, since the turn may be too long by itself.
    */
-  async function answer(turn: Turn, shorten = turn.answer !== ''): Promise<void> {
+  async function answer(turn: Turn, shorten = turn.answer !== '', from = conversation.from): Promise<void> {
     if (!form.checkSettings()) return
     const own = { stop: new AbortController(), before: last() }
     const update = (turn: Turn) => {
-      if (writing === own) change(withLast(conversation, turn))
+      if (writing === own) change(withLast(turn.answer === '' ? conversation : { ...conversation, from }, turn))
     }
     writing = own
     clearProblem()
     update({ ...turn, figures: undefined })
     try {
       const model = await meet()
-      const request = requestFor(withLast(conversation, turn), model, shorten)
+      const request = requestFor(withLast({ ...conversation, from }, turn), model, shorten)
       const fields = { ...request.fields, ...form.settings() }
       const written = await write(answering, turn, { ...request, fields }, update, own.stop.signal)
       const author = models && models.length > 1 ? `Written by ${model.id}` : undefined
@@ -104,7 +109,7 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
     } catch (error) {
       if (writing !== own) return
       conversation = secured()
-      fail(error, turn)
+      fail(error, turn, from)
     }
     if (writing !== own) return
     writing = undefined
@@ -112,23 +117,40 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
     store()
   }
 
-  function fail(error: unknown, turn?: Turn): void {
+  function fail(error: unknown, turn?: Turn, from = 0): void {
     failed = turn
     models = undefined // others may answer next time
-    problem.show(problemOf(error, shorterWay(turn)))
+    problem.show(problemOf(error, shorterWay(turn, from)))
+    if (isGone(error)) awaitServer()
   }
 
-  function shorterWay(turn: Turn | undefined): Way {
+  /** Asks for the server until it answers, and then says so. */
+  function awaitServer(): void {
+    clearTimeout(looking)
+    const own = setTimeout(async () => {
+      const isBack = await answering.describe().then(
+        () => true,
+        (error: unknown) => !isGone(error),
+      )
+      if (looking !== own) return
+      if (!isBack) awaitServer()
+      else if (failed) problem.show({ text: 'The server answers again.', way: 'again' })
+      else begin()
+    }, LOOK_MS)
+    looking = own
+  }
+
+  function shorterWay(turn: Turn | undefined, from: number): Way {
     if (turn?.kind === 'text') return 'continue-end'
-    return conversation.turns.length - 1 > conversation.from ? 'leave-out-earlier' : 'edit'
+    return conversation.turns.length - 1 > from ? 'leave-out-earlier' : 'edit'
   }
 
   function solve(way: Way): void {
     if (!failed) begin()
     else if (way === 'edit') takeBack(failed)
     else {
-      if (way === 'leave-out-earlier') conversation = { ...conversation, from: conversation.turns.length - 1 }
-      void answer(failed, way === 'continue-end' || failed.answer !== '')
+      const from = way === 'leave-out-earlier' ? conversation.turns.length - 1 : conversation.from
+      void answer(failed, way === 'continue-end' || failed.answer !== '', from)
     }
   }
 
@@ -151,6 +173,8 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
   }
 
   function clearProblem(): void {
+    clearTimeout(looking)
+    looking = undefined
     failed = undefined
     problem.show(undefined)
   }

@@ -12,6 +12,8 @@ export interface Turn {
   readonly origin?: string
   /** The answer's length and speed. Undefined while the model writes, and if it failed. */
   readonly figures?: Figures
+  /** Set if the answer broke off, because its server failed or the page was left. */
+  readonly isCutOff?: true
 }
 
 /**
@@ -63,7 +65,9 @@ export function withLast({ turns, from }: Conversation, last: Turn): Conversatio
  * @param before the turn before writing began
  */
 export function surviving(before: Turn, broken: Turn): Turn {
-  return broken.answer !== before.answer && broken.answer.startsWith(before.answer) ? broken : before
+  return broken.answer !== before.answer && broken.answer.startsWith(before.answer)
+    ? { ...broken, isCutOff: true }
+    : before
 }
 
 /**

@@ -9,6 +9,9 @@ export interface Problem {
   readonly way: Way
 }
 
+/** Whether an error means that the server has gone or is going, which may pass by itself. */
+export const isGone = (error: unknown): boolean => !(error instanceof Refused) || error.code === 'stopping'
+
 /**
  * Turns any error into one clear line for the visitor.
  * @param tooLong the remedy to offer for a prompt that is too long

@@ -48,7 +48,7 @@ export function turnView({ retry, writeOn }: TurnEvents): TurnView {
       setText(draft, turn.draft ?? '')
       setText(answer, turn.answer)
       setText(origin, turn.origin ?? '')
-      setText(figures, turn.figures ? figuresText(turn.figures) : '')
+      setText(figures, turn.figures ? figuresText(turn.figures) : turn.isCutOff ? 'This answer was cut off' : '')
       foot.hidden = state === 'writing'
       actions.copy.hidden = turn.answer === ''
       actions.retry.hidden = state !== 'last'
