@@ -1,10 +1,11 @@
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
-import type { Browser } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
 import { findChromium, launchChromium, signalPages } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
 import { type MurmurProcess, spawnMurmur } from '../support/murmur-process.ts'
 import { inOwnNetwork } from '../support/own-network.ts'
+import { reservedPort } from '../support/reserved-port.ts'
 import { runFolder } from '../support/run-folder.ts'
 
 /**
@@ -129,4 +130,38 @@ isolated('two Node peers and two pages train together; one page sleeps and retur
   }
   t.true(failed.filter(({ outcome }) => outcome !== 'busy').length <= BROKEN)
   t.true(failed.length <= BROKEN + REFUSED * all.length)
+})
+
+isolated('a page pauses when its only peer stops, and ends a new run of equal settings with its model', async t => {
+  const { folder, yaml } = await runFolder(t, {
+    model: { layers: 1, width: 16, heads: 2, context: 16 },
+    heartbeat: { interval: 1, timeout: 60 },
+  })
+  const web = ['--web', `127.0.0.1:${await reservedPort()}`, '--share-text', '--wait-for', '2', '--threads', '1']
+  const start = async (name: string) => {
+    const node = spawnMurmur(t, ['start', yaml, ...web, ...NETWORK, '--directory', join(folder, name)])
+    return { node, url: (await node.object(({ type }) => type === 'page')).url as string }
+  }
+  const first = await start('a')
+  const [page] = (await openPage(t, first.url, 'cpu')).contexts()[0]!.pages() as [Page]
+  await first.node.event('exchange', ({ outcome }) => outcome === 'ok')
+  first.node.kill('SIGINT')
+  await page.getByText('No other device is here.').waitFor()
+  await page.getByText('Training is paused.').waitFor()
+
+  const second = await start('b')
+  await page.reload()
+  await page.getByRole('button', { name: 'Start training' }).waitFor()
+  t.regex((await page.locator('#status').textContent())!, /^Invited by/, 'the steps for the first run do not count')
+  await page.getByRole('button', { name: 'Start training' }).click()
+  await second.node.event('exchange', ({ outcome }) => outcome === 'ok')
+  await spawnMurmur(t, ['stop', join(folder, 'b')]).ended
+  await page.locator('#result').waitFor()
+  t.regex((await page.locator('#status').textContent())!, /^The run is complete/)
+  await page.locator('#sample-text').waitFor()
+  const prompt = 'A prompt that is longer than the context'
+  await page.getByLabel('The beginning of a text').fill(prompt)
+  await page.keyboard.press('Enter')
+  const sample = await page.locator('#sample-text', { hasText: prompt }).textContent()
+  t.true(sample!.length > prompt.length)
 })

@@ -81,6 +81,53 @@ inBrowser('a run that is complete is not paused, and its page has the result and
   t.is((await heard('write', 3)).prompt, 'The whale')
 })
 
+inBrowser("a page whose model did not become the run's does not call it the final one", async t => {
+  const { page, say, heard } = await stage(t)
+  await heard('look')
+  await say(...ready, { type: 'progress', progress: someProgress }, { type: 'written', text: 'Call me' })
+  for (const [outcome, text] of [
+    ['earlier', 'The run keeps an earlier model'],
+    ['apart', "did not become the run's"],
+  ] as const) {
+    await say({ type: 'state', state: 'finished', outcome })
+    await page.locator('#result').getByText(text).waitFor()
+    t.notRegex(await page.locator('main').ariaSnapshot(), /final model/)
+  }
+  t.notRegex(await page.locator('main').ariaSnapshot(), /is complete/)
+})
+
+inBrowser('a page that is left alone says so, and does not join another run by itself', async t => {
+  const { page, say, heard } = await stage(t)
+  await heard('look')
+  await say(...ready)
+  await page.getByRole('button', { name: 'Start training' }).click()
+  await say({ type: 'state', state: 'training' }, { type: 'progress', progress: { ...someProgress, peers: 1 } })
+  await page.getByText('No other device is here.').waitFor()
+  await say({ type: 'failed', error: { code: 'PEER_UNREACHABLE', message: '', details: {} } })
+  await page.getByText('Training is paused.').waitFor()
+  await page.getByRole('button', { name: 'Try again' }).click()
+  await heard('look', 2)
+  await say({ type: 'run', run: { ...someRun, id: 'another', name: 'whales' } }, { type: 'state', state: 'ready' })
+  await page.getByRole('button', { name: 'Start training' }).waitFor()
+  t.is(await page.locator('#status').textContent(), 'Invited by ada')
+})
+
+inBrowser("a page that had files asks for them after a reload, before it takes the swarm's text", async t => {
+  const { page, say, heard } = await stage(t)
+  await heard('look')
+  await say(...ready)
+  await page.locator('#pick').setInputFiles({ name: 'a.txt', mimeType: 'text/plain', buffer: Buffer.from('Dear') })
+  await page.locator('#files li').waitFor()
+  await Promise.all([page.waitForEvent('worker'), page.reload()])
+  await heard('look')
+  await say(...ready)
+  await page.locator('#next').waitFor()
+  t.is(await page.locator('#next').textContent(), 'Choose text files')
+  await page.getByRole('button', { name: "Use the swarm's text instead" }).click()
+  await page.getByRole('button', { name: 'Start training' }).click()
+  t.is((await heard('join')).settings.files.length, 0)
+})
+
 inBrowser('a device on battery is asked first, and trains once it is plugged in', async t => {
   const device = `
     const battery = Object.assign(new EventTarget(), { charging: false })

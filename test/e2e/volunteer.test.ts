@@ -118,7 +118,7 @@ withRemotePage(
     t.is((await stop()).code, 0)
     await page.getByText('The run is complete.').waitFor()
     await organizer.ended
-    t.regex((await page.locator('#result').textContent())!, /^The final loss on text that it never saw is \d\.\d{4}/)
+    t.regex((await page.locator('#result').textContent())!, /The loss of .* on text that it never saw is \d\.\d{4}/)
     await page.getByLabel('The beginning of a text').fill('Dear diary')
     await page.keyboard.press('Enter')
     await page.locator('#sample-text', { hasText: /^Dear diary./s }).waitFor()

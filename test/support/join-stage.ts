@@ -14,7 +14,11 @@ export interface JoinStage extends WatchedPage {
 
 export async function joinStage(browser: Browser, url: string, options?: PageOptions): Promise<JoinStage> {
   const watched = await watchedPage(browser, url, options)
-  const worker = watched.page.workers()[0] ?? (await watched.page.waitForEvent('worker'))
+  let worker = watched.page.workers()[0] ?? (await watched.page.waitForEvent('worker'))
+  // A reload starts another worker.
+  watched.page.on('worker', next => {
+    worker = next
+  })
   return {
     ...watched,
     async say(...messages) {

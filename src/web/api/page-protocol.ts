@@ -16,7 +16,7 @@ export type PageMessage =
 /** What the worker tells its page. */
 export type PeerMessage =
   | { type: 'run'; run: RunDescription }
-  | { type: 'state'; state: PeerState; detail?: string }
+  | { type: 'state'; state: PeerState; detail?: string; outcome?: Outcome }
   /** The peer's progress, which is sent at most once a second. */
   | { type: 'progress'; progress: Progress }
   | { type: 'written'; text: string }
@@ -26,6 +26,12 @@ export type PeerMessage =
 export type PauseReason = 'person' | 'hidden' | 'offline' | 'metered' | 'battery'
 
 export type PeerState = 'looking' | 'ready' | 'preparing' | 'fetching' | 'training' | 'paused' | 'finished' | 'left'
+
+/**
+ * What a finished page holds. `shared`: the run's model. `earlier`: the last model of a run that delivers an earlier
+ * one, which scored better. `apart`: a model that the run did not end with.
+ */
+export type Outcome = 'shared' | 'earlier' | 'apart'
 
 export type Backend = 'cpu' | 'webgpu'
 
@@ -47,6 +53,7 @@ export interface JoinSettings {
 
 /** What a person needs to know of a run to decide whether to join. */
 export interface RunDescription {
+  /** Tells this run from all others, also from one that was started anew with equal settings. */
   id: string
   name: string
   /** Name of the inviting peer; undefined for a bootstrap node. */

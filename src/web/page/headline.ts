@@ -11,6 +11,8 @@ interface Headline {
   readonly status: string
 }
 
+const RETRYING = 'Training is paused. This page tries again by itself.'
+
 /** Shows whose swarm this is and what is happening, in the page's headline and title. */
 export function showHeadline(state: PageState): void {
   const { session, inviter = 'a friend' } = state
@@ -22,14 +24,14 @@ export function showHeadline(state: PageState): void {
   document.title = `${before} ${name} · Murmuration`
 }
 
-function headlineOf({ session, wanted, hindrance, inviter = 'a friend' }: PageState): Headline {
-  const { state, detail, progress, tally } = session
+function headlineOf({ session, wanted, hindrance, problem, inviter = 'a friend' }: PageState): Headline {
+  const { state, detail, outcome, progress, tally } = session
   if (hindrance) return { lead: 'Waiting to train', status: waitingFor(hindrance, hourlyBytes(tally)) }
   switch (state) {
     case 'looking':
       return { lead: 'Help train', status: 'Asking the swarm what there is to do…' }
     case 'failed':
-      return { lead: wanted ? 'Interrupted' : 'Help train', status: '' }
+      return { lead: wanted ? 'Interrupted' : 'Help train', status: wanted && problem?.way === 'again' ? RETRYING : '' }
     case 'ready':
       return { lead: 'Help train', status: tally?.steps ? soFar(tally) : `Invited by ${inviter}` }
     case 'preparing':
@@ -37,10 +39,15 @@ function headlineOf({ session, wanted, hindrance, inviter = 'a friend' }: PageSt
     case 'fetching':
       return { lead: 'Joining', status: detail ?? 'Loading the model…' }
     case 'training':
-      return { lead: 'Training', status: companyOf(progress?.peers ?? 1) }
+      return { lead: 'Training', status: companyOf(progress?.peers) }
     case 'paused':
-      return { lead: 'Paused', status: 'The others go on. This device catches up when it returns.' }
+      return {
+        lead: 'Paused',
+        status: `${progress?.peers === 1 ? 'No other device was left' : 'The others go on'}. This device catches up when it returns.`,
+      }
     case 'finished':
+      if (outcome === 'apart')
+        return { lead: 'Ended apart from', status: `The others ended without this device. ${thanks(tally?.tokens)}` }
       return { lead: 'Trained', status: `The run is complete. ${thanks(tally?.tokens)}` }
     case 'left':
       return { lead: 'You left', status: thanks(tally?.tokens) }
@@ -51,8 +58,11 @@ function soFar({ steps }: Tally): string {
   return `Welcome back. This device has made ${plural(steps, 'step')} so far.`
 }
 
-function companyOf(peers: number): string {
-  return peers > 1 ? `This device and ${plural(peers - 1, 'other')}` : 'Looking for the others…'
+function companyOf(peers: number | undefined): string {
+  if (peers === undefined) return 'Looking for the others…'
+  return peers > 1
+    ? `This device and ${plural(peers - 1, 'other')}`
+    : 'No other device is here. Training pauses unless one comes.'
 }
 
 function thanks(tokens: number | undefined): string {

@@ -75,6 +75,8 @@ export function joinPage(): { start(): void } {
   }
 
   function hear(message: PeerMessage): void {
+    // The person has agreed to help one run, and not whichever comes next at this address.
+    if (message.type === 'run' && session.run && session.run.id !== message.run.id) attendance.want(false)
     session = told(session, message, Date.now())
     if (message.type === 'failed') onFailure(message.error)
     if (message.type === 'run') {
@@ -122,7 +124,7 @@ export function joinPage(): { start(): void } {
       inviter: invitation?.name,
       wanted,
       hindrance,
-      hasText: run?.text !== false || hasOwnFiles,
+      hasText: hasOwnFiles || (run?.text !== false && !files.areAwaited),
       hasOwnFiles,
       sharesScores: files.sharesScores,
       codeBytes: codeBytes.get(settings.read().backend),

@@ -1,11 +1,17 @@
+import { recall, remember } from '../../browser/browser-memory.ts'
 import { byId, element, icon, setText } from '../../browser/element.ts'
 import { bytes } from '../../browser/format.ts'
 
 /** Bytes of a file that are looked at to tell whether it is text. */
 const PROBE = 1 << 16
 
+/** The browser remembers that there were files, and nothing about them. */
+const KEY = 'murmuration-had-files'
+
 export interface OwnFiles {
   readonly files: readonly File[]
+  /** Whether the person had files when the page was last open, and has not yet said what to train on now. */
+  readonly areAwaited: boolean
   /** Whether the person lets the others know the files' size, and the scores on them. */
   readonly sharesScores: boolean
   /** Whether the person has agreed to what `ask` showed about these very files. */
@@ -28,6 +34,7 @@ export function ownFiles(changed: () => void): OwnFiles {
   const accepts = byId('accepts-exposure', HTMLInputElement)
   const question = byId('exposure', HTMLElement)
   let files: readonly File[] = []
+  let areAwaited = recall(KEY) === 'true'
 
   async function add(more: Iterable<File>): Promise<void> {
     const texts: File[] = []
@@ -47,6 +54,8 @@ export function ownFiles(changed: () => void): OwnFiles {
 
   function replace(next: readonly File[]): void {
     files = next
+    areAwaited = false
+    remember(KEY, String(files.length > 0))
     accepts.checked = false
     question.hidden = true
     list.replaceChildren(...files.map(row))
@@ -68,10 +77,14 @@ export function ownFiles(changed: () => void): OwnFiles {
     input.value = '' // the same file can be chosen again
   })
   for (const box of [shares, accepts]) box.addEventListener('change', changed)
+  byId('without-files', HTMLElement).addEventListener('click', () => replace([]))
   acceptDrops(dropped => void add(dropped))
   return {
     get files() {
       return files
+    },
+    get areAwaited() {
+      return areAwaited
     },
     get sharesScores() {
       return shares.checked
@@ -89,6 +102,8 @@ export function ownFiles(changed: () => void): OwnFiles {
       byId('text', HTMLDetailsElement).open = true
     },
     show(shared) {
+      byId('awaited', HTMLElement).hidden = !areAwaited
+      byId('without-files', HTMLElement).hidden = !shared
       byId('sharing', HTMLElement).hidden = files.length === 0
       setText(byId('text-source', HTMLElement), sourceOf(files.length, shared))
       setText(byId('pick-label', HTMLElement), files.length === 0 ? 'Choose files' : 'Add files')

@@ -1,4 +1,12 @@
-import type { PageMessage, PeerMessage, PeerState, Progress, RunDescription, Tally } from '../api/page-protocol.ts'
+import type {
+  Outcome,
+  PageMessage,
+  PeerMessage,
+  PeerState,
+  Progress,
+  RunDescription,
+  Tally,
+} from '../api/page-protocol.ts'
 import { type LossPoint, withLoss } from './loss-history.ts'
 
 /** What the page knows of its peer. */
@@ -6,6 +14,8 @@ export interface Session {
   readonly state: PeerState | 'failed'
   /** More about the state, in words. */
   readonly detail?: string
+  /** What a finished peer holds. */
+  readonly outcome?: Outcome
   readonly run?: RunDescription
   readonly progress?: Progress
   /** What this device has done for the run, also on earlier visits. */
@@ -25,9 +35,9 @@ export const newSession: Session = { state: 'looking', losses: [] }
 export function told(session: Session, message: PeerMessage, now: number): Session {
   switch (message.type) {
     case 'run':
-      return { ...session, run: message.run }
+      return { ...(session.run?.id === message.run.id ? session : newSession), run: message.run }
     case 'state':
-      return { ...session, state: message.state, detail: message.detail, error: undefined }
+      return { ...session, state: message.state, detail: message.detail, outcome: message.outcome, error: undefined }
     case 'progress': {
       const { progress } = message
       const loss = progress.swarmLoss ?? progress.loss

@@ -3,7 +3,6 @@ import { transformerOf } from '../../compute/models/registry.ts'
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
 import { joinerNeeds } from '../../peer/starting/joining/needs.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
-import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { RunDescription } from '../api/page-protocol.ts'
 import type { SharedText } from '../api/shared-text.ts'
@@ -24,7 +23,7 @@ export async function describeRun(
   specification: RunSpecification,
   text: SharedText | undefined,
   tokenizer?: Uint8Array,
-): Promise<Omit<RunDescription, 'host'>> {
+): Promise<Omit<RunDescription, 'host' | 'id'>> {
   const needs = await joinerNeeds(specification, tokenizer)
   const { count = 0, fetchBytes = 0, memoryBytes = 0 } = needs.parameters ?? {}
   const textBytes = text?.documents.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0
@@ -34,7 +33,6 @@ export async function describeRun(
   const memory = memoryFor(microBatches)
   const { averaging } = specification
   return {
-    id: runId(specification),
     name: specification.name,
     model: { kind: specification.model.kind, parameters: count },
     text: text !== undefined,

@@ -56,7 +56,8 @@ export class SampleWriter {
     try {
       await this.#trainer.snapshot(0, this.#memory.parameters, signal)
       this.#generator.forget()
-      const tokens = [...this.#tokenizer.encode(prompt)].slice(-LONGEST / 2)
+      // The model reads only the end of a long prompt, which leaves half of its context to write in.
+      const tokens = [...this.#tokenizer.encode(prompt)].slice(-Math.ceil(this.#generator.context / 2))
       const init = { prompt: tokens, count: Math.min(count, this.#generator.context - tokens.length) }
       const written: number[] = []
       const [seed] = crypto.getRandomValues(new Uint32Array(1)) as unknown as [number]

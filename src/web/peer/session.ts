@@ -3,9 +3,11 @@ import type { StateEvent, TelemetryEvent } from '../../core/events/telemetry.ts'
 import { answerNeeded } from '../../core/question.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
+import { runId } from '../../run/specification/run-id.ts'
 import type { JoinSettings, PageMessage, PeerMessage, PeerState } from '../api/page-protocol.ts'
 import type { SharedText } from '../api/shared-text.ts'
 import { trafficBytes } from '../network/traffic.ts'
+import { Company } from './company.ts'
 import { describeRun } from './describe-run.ts'
 import { PageRun } from './page-run.ts'
 import { PageProgress } from './progress.ts'
@@ -33,6 +35,7 @@ export class Session {
   #text: SharedText | undefined
   #run: PageRun | undefined
   #progress: PageProgress | undefined
+  #company: Company | undefined
   #nextReport = 0
   #current = new AbortController()
   #last: Promise<void> = Promise.resolve()
@@ -79,7 +82,9 @@ export class Session {
     await using resources = new AsyncDisposableStack()
     const { specification, tokenizer } = await reachSwarm(this.#invitation, await this.#identity, resources, signal)
     const run = await describeRun(specification, this.#text, tokenizer)
-    this.#post({ type: 'run', run: { ...run, identity: await this.#identity } })
+    // Equal settings give an equal run id, but a new directory has its own keys.
+    const id = `${runId(specification)} ${this.#invitation.ticket?.runKey.join('.') ?? inviterOf(this.#invitation)}`
+    this.#post({ type: 'run', run: { ...run, id, identity: await this.#identity } })
     this.#enter('ready')
   }
 
@@ -97,14 +102,19 @@ export class Session {
     this.#run = new PageRun({
       ...{ invitation: this.#invitation!, identity: await this.#identity, settings, files },
       telemetry: { record: event => this.#onEvent(event, progress) },
-      onStatus: (peer, status) => progress.receive(peer, status),
+      onStatus: (peer, status) => {
+        progress.receive(peer, status)
+        this.#company?.receive(peer, status)
+      },
     })
     await this.#train(signal)
   }
 
   async #train(signal: AbortSignal): Promise<void> {
-    await this.#run?.train(signal).finally(() => this.#report())
-    if (!signal.aborted) this.#enter('finished')
+    const company = new Company(systemClock, inviterOf(this.#invitation!))
+    this.#company = company
+    await this.#run?.train(AbortSignal.any([signal, company.deserted])).finally(() => this.#report())
+    if (!signal.aborted) this.#post({ type: 'state', state: 'finished', outcome: company.outcome() })
   }
 
   async #write(prompt: string, tokens: number): Promise<void> {
@@ -133,6 +143,7 @@ export class Session {
 
   #onEvent(event: TelemetryEvent, progress: PageProgress): void {
     progress.record(event)
+    this.#company?.record(event)
     const state = event.type === 'state' ? STATES[event.state] : undefined
     if (state) this.#enter(state, (event as StateEvent).detail)
     if (systemClock.now() >= this.#nextReport) this.#report()
@@ -147,6 +158,8 @@ export class Session {
     this.#post({ type: 'state', state, detail })
   }
 }
+
+const inviterOf = ({ address }: Invitation): string | undefined => address.split('/p2p/').at(-1)
 
 /**
  * Where this worker's peer keeps its key: the first place that no other open page of this browser has, so that two pages are two
