@@ -28,6 +28,22 @@ const leaveApart: Plugin = {
     onResolve({ filter: /^\.\/file-questions\.ts$/ }, () => ({ path: './file-questions.js', external: true })),
 }
 
+/**
+ * What libraries load by themselves and no page uses, with the code that takes its place: TensorFlow.js's ways to store
+ * and fetch its own models, and its optimizers. Its platform tolerates that the stores are missing.
+ */
+const UNUSED: readonly [file: RegExp, contents: string][] = [
+  [/tfjs-core.dist.io.(browser_files|http|indexed_db|local_storage)\.js$/, 'module.exports = {}'],
+  [/tfjs-core.dist.optimizers.register_optimizers\.js$/, 'export function registerOptimizers() {}'],
+]
+
+const withoutUnused: Plugin = {
+  name: 'without-unused',
+  setup({ onLoad }) {
+    for (const [filter, contents] of UNUSED) onLoad({ filter }, () => ({ contents }))
+  },
+}
+
 /** secretlint imports `node:path` only to name the file of a key, and murmur gives it no file. */
 const secretlintWithoutPath: Plugin = {
   name: 'secretlint-without-path',
@@ -65,7 +81,7 @@ async function bundleOf(entryPoints: Record<string, string>, plugin: Plugin): Pr
     format: 'esm',
     platform: 'browser',
     target: 'es2024',
-    plugins: [plugin],
+    plugins: [plugin, withoutUnused],
     logLevel: 'silent',
     conditions: ['onnxruntime-web-use-extern-wasm'],
   })
