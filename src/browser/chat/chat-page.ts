@@ -134,7 +134,7 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
       )
       if (looking !== own) return
       if (!isBack) awaitServer()
-      else if (failed) problem.show({ text: 'The server answers again.', way: 'again' })
+      else if (failed) problem.show({ text: 'The server answers again.', way: 'again', hasPassed: true })
       else begin()
     }, LOOK_MS)
     looking = own

@@ -29,6 +29,7 @@ export function problemLine(solve: (way: Way) => void): { show(problem: Problem 
       setText(byId('problem-text', HTMLElement), problem?.text ?? '')
       if (problem === undefined) return
       way = problem.way
+      line.classList.toggle('passed', problem.hasPassed === true)
       key.hidden = way !== 'give-key'
       setText(byId('way', HTMLElement), LABELS[way])
     },

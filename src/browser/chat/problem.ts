@@ -7,6 +7,8 @@ export type Way = 'again' | 'leave-out-earlier' | 'continue-end' | 'edit' | 'giv
 export interface Problem {
   readonly text: string
   readonly way: Way
+  /** Set once the problem has passed, and only the way on is left. */
+  readonly hasPassed?: true
 }
 
 /** Whether an error means that the server has gone or is going, which may pass by itself. */
