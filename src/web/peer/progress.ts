@@ -25,7 +25,6 @@ export type ReadTraffic = () => { ms: number; bytes: number }
 export class PageProgress implements Telemetry {
   readonly #meter = new ProgressMeter()
   readonly #tally: Tally
-  readonly #earlierTokens: number
   readonly #readTraffic: ReadTraffic
   /** The tokens of each peer, including those that left: what they trained on is still in the model. */
   readonly #tokens = new Map<PeerId, number>()
@@ -37,13 +36,15 @@ export class PageProgress implements Telemetry {
   #isTraining = false
   #tokensPerStep = 0
   #peers = 1
+  #isLeftAlone = false
+  /** The tokens that this page's peer had counted at its last step. */
+  #ownTokens = 0
 
   /** @param earlier what the device did for this run before a reload, or with other settings */
   constructor(readTraffic: ReadTraffic, earlier: Tally = NOTHING) {
     this.#readTraffic = readTraffic
     this.#counted = readTraffic()
     this.#tally = { ...earlier }
-    this.#earlierTokens = earlier.tokens
   }
 
   record(event: TelemetryEvent): void {
@@ -93,12 +94,16 @@ export class PageProgress implements Telemetry {
 
   #onStep(event: Extract<TelemetryEvent, { type: 'step' }>): void {
     this.#meter.add(event)
+    const tokens = event.tokens - this.#ownTokens
+    this.#ownTokens = event.tokens
+    if (this.#isLeftAlone) return // These steps may never reach anybody.
     this.#tally.steps++ // The event has the swarm's step, at which a joiner begins.
-    this.#tally.tokens = this.#earlierTokens + event.tokens
+    this.#tally.tokens += tokens
   }
 
   #onChange({ change, peer, live }: Extract<TelemetryEvent, { type: 'membership' }>): void {
     this.#peers = live
+    this.#isLeftAlone = live === 1
     if (change !== 'joined') this.#losses.delete(peer)
   }
 }

@@ -26,6 +26,15 @@ test('a page that begins anew goes on from its tally, also with the tokens of pe
   t.like(second.read().tally, { steps: 2, tokens: 200, othersTokens: 300 })
 })
 
+test('steps that a page makes after the last peer has gone do not raise its share', t => {
+  const progress = new PageProgress(noTraffic)
+  for (const [i, live] of [2, 1, 2].entries()) {
+    progress.record({ type: 'membership', change: live === 1 ? 'lost' : 'joined', peer: 'other', live })
+    progress.record({ ...step, step: i + 1, tokens: 100 * (i + 1) })
+  }
+  t.like(progress.read().tally, { steps: 2, tokens: 200 })
+})
+
 test('the rate of traffic leaves out the first download and pauses', t => {
   let now = { ms: 5, bytes: 5 }
   const progress = new PageProgress(() => now)
