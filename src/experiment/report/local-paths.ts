@@ -4,7 +4,9 @@ const ROOT = String.raw`(?:(?:file://)?/|(?:~|[A-Za-z]:)[\\/]|\\\\)`
 /** A path in quotes may hold any character. Another one has spaces only between two of its separators. */
 const QUOTED = String.raw`(?<=")${ROOT}[^"\n]+(?=")|(?<=')${ROOT}[^'\n]+(?=')`
 const WORD = String.raw`[^\s"',:;()[\]{}=\\/]+`
-const BARE = String.raw`(?<=^|[\s=,([{<>"']|:(?!//))${ROOT}\\?(?:${WORD}(?: (?!-)${WORD}){0,3}[\\/]+)*${WORD}`
+/** What follows the `<` of a closing tag, such as `</think>`, looks like a path and is none. */
+const TAG = String.raw`(?<=<)/[\w:-]+>`
+const BARE = String.raw`(?<=^|[\s=,([{<>"']|:(?!//))(?!${TAG})${ROOT}\\?(?:${WORD}(?: (?!-)${WORD}){0,3}[\\/]+)*${WORD}`
 
 const PATH = new RegExp(`${QUOTED}|${BARE}`, 'g')
 

@@ -173,6 +173,7 @@ test('the page holds no local path', t => {
   t.true(page.includes('(see …/site-0.log)') && page.includes('…/python …/t.py'))
   const other = 'https://example.org/a/b, 100 Mb/s, median / max, data/a.txt, ./train.py, "\\n"'
   t.is(withoutLocalPaths(other), other)
+  t.is(withoutLocalPaths('Does <b>gossip</b> win? </home/ada/a.txt'), 'Does <b>gossip</b> win? <…/a.txt')
 })
 
 test("an algorithm follows its paper in new runs and experiments, and a stored run or a user's choice stays", t => {
