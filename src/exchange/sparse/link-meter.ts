@@ -139,8 +139,13 @@ export class LinkMeter {
   }
 
   isCongested(intervalMs: number, now: number): boolean {
+    return this.flightMs(now) + this.#roundTripMs > CONGESTED * this.#goalMs(intervalMs)
+  }
+
+  /** Returns the milliseconds beyond a round trip for which the oldest unconfirmed update has been under way. */
+  flightMs(now: number): number {
     const [oldest] = this.#flying.values()
-    return oldest !== undefined && now - oldest.at > CONGESTED * this.#goalMs(intervalMs)
+    return Math.max(0, now - (oldest?.at ?? now) - this.#roundTripMs)
   }
 
   /** Returns the time within which an update should be confirmed. */

@@ -19,20 +19,26 @@ const LEFT_BEHIND = 2
 /** A link that was the limit stays so while it is busy for this share of a step, so that the pace does not flap. */
 const STILL_LIMITED = 1 / 2
 
+/**
+ * It takes a few updates until the sites know their links and each other's. So in the first `steps` of a run of up to
+ * `longestRun`, a step takes up to `slowdown` times as long while an update is overdue by `leastMs` or half a step.
+ */
+const PROBE = { steps: 10, longestRun: 200, slowdown: 8, leastMs: 250 }
+
 /** The number of recent steps from which the time of computing is taken. */
 const RECENT = 16
 
 export interface LinkPaceComponents extends SparseComponents {
   sum: Pick<SharedSum, 'claimsOf'>
-  feeds: Pick<Feeds, 'sendingRate'>
+  feeds: Pick<Feeds, 'sendingRate' | 'flightMs'>
 }
 
 /**
  * Decides how slowly a run by steps must go under `sparse` averaging, so that its links have time to carry what the
  * sites learn. Sending the rest after the last step would come too late, since no step can then build on it.
  *
- * Each site measures how long the run would take on its own link, and announces that. None waits for longer than the
- * median site needs, so that one slow link does not set everybody's pace.
+ * Each site measures how long the run would take on its own link, and announces that. All go at the pace of the
+ * median site, so that one slow link does not set everybody's.
  */
 export class LinkPace {
   /** The milliseconds that this site's link needs over the whole run; 0 if it does not ask for any. */
@@ -47,6 +53,7 @@ export class LinkPace {
   /** When the trainer was last let go on, and after which step. */
   #released: { at: number; step: number } | undefined
   #step = 0
+  #counted = 0
 
   /** @param passBytes the most bytes that one update of every range has. A step sends no more than that. */
   constructor(components: LinkPaceComponents, passBytes: number) {
@@ -74,7 +81,14 @@ export class LinkPace {
   /** The milliseconds for which the next step should wait. */
   get waitMs(): number {
     const { at = -Infinity, step = 0 } = this.#released ?? {}
-    return this.pacing && this.#step > step ? Math.max(0, at + this.stepMs - this.#c.clock.now()) : 0
+    const stepMs = this.pacing?.stepMs ?? (this.#isProbing ? PROBE.slowdown * median(this.#computed) : 0)
+    return this.#step > step ? Math.max(0, at + stepMs - this.#c.clock.now()) : 0
+  }
+
+  /** Whether this site's first updates are slow to arrive, in a run so short that its first steps matter. */
+  get #isProbing(): boolean {
+    const isEarly = this.#counted <= PROBE.steps && this.#steps <= PROBE.longestRun
+    return isEarly && this.#c.feeds.flightMs > Math.max(PROBE.leastMs, median(this.#computed) / 2)
   }
 
   /** Whether steps of this length, with all waits, are too quick for this site's link. */
@@ -100,11 +114,12 @@ export class LinkPace {
     if (this.#released?.step === this.#step && this.#computed.push(clock.now() - this.#released.at) > RECENT)
       this.#computed.shift()
     this.#step = step
+    this.#counted++
     const [steps, rate = Infinity, computeMs] = [this.#steps, feeds.sendingRate, median(this.#computed)]
     // A link that carries all that the processor affords is not the limit, however little that is.
     const isLimit = steps < Infinity && ownBytes / rate > (this.claimedMs > 0 ? STILL_LIMITED : 1) * computeMs
     this.claimedMs = isLimit ? Math.min(this.#wantedBytes, steps * this.#passBytes) / rate : 0
     const usualMs = median([this.claimedMs, ...sites().map(site => sum.claimsOf(site)?.linkMs ?? 0)])
-    this.stepMs = Math.min(Math.min(this.claimedMs, usualMs) / steps, MOST_SLOWDOWN * computeMs)
+    this.stepMs = Math.min(usualMs / steps, MOST_SLOWDOWN * computeMs)
   }
 }

@@ -71,8 +71,8 @@ const SPREAD = 3 / 4
  */
 const BESIDE_ACTIVATIONS = 2 / 3
 
-interface ScheduleComponents extends LinkPaceComponents {
-  feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck' | 'takesMerged' | 'sendingRate'>
+type ScheduleComponents = LinkPaceComponents & {
+  feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck' | 'takesMerged'>
 }
 
 /**
