@@ -89,6 +89,8 @@ export interface LaunchInit
 export interface StartInit extends LaunchInit, RoundRequest, Pick<Answers, 'shareSettings'> {
   /** The number of earlier rounds that the organizer of announced rounds retains on disk. @default 13 */
   keepRounds?: number | undefined
+  /** Whether to go on if the links make the run over ten times as long as its steps, and over an hour. @default false: it is asked */
+  waitForLinks?: boolean | undefined
   /** Whether everybody who knows the run's id may join. @default false: only with an invitation */
   public?: boolean
   /** Whether joiners may get a base, teacher or first weights that hold a site's expert. @default false: such a run is refused */
@@ -189,7 +191,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     until: AbortSignal,
   ): Promise<void> =>
     runPeer(
-      { ...role, averager, audit, onRecording, stream: transport.id },
+      { ...role, averager, audit, onRecording, stream: transport.id, asksBeforeLongWait: !init.waitForLinks },
       { awaitsPartner: init.quorum === undefined, ...init, ...files, onStatus, ...lead },
       until,
     )

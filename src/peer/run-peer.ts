@@ -284,6 +284,7 @@ async function buildPeer(
       specification,
       resumed,
       averager: peer.averager,
+      asksBeforeLongWait: peer.asksBeforeLongWait,
       isFounding,
       awaitsPartner: wantsPartner && isBeginning({ resumed, isFounding }, paceOf(specification, hasSteps)),
       introducer,

@@ -17,7 +17,8 @@ const GROUPS: Readonly<Record<string, string>> = {
   'Run settings (these override run.yaml)':
     'set epochs steps tokens time early-stopping batch learning-rate seed round',
   Sampling: 'generate:tokens generate:seed temperature top-k top-p',
-  'Training with other sites': 'wait-for wait-timeout linger allow-missing no-train no-final-mean quantize:invite',
+  'Training with other sites':
+    'wait-for wait-for-links wait-timeout linger allow-missing no-train no-final-mean quantize:invite',
   Rounds: 'start-over no-start-over min-sites trial join:stay join:run keep-rounds follow serve:validation',
   'Access and privacy':
     'public allow deny redact no-redact redact-names redact-rules secure privacy share-model share-settings accept-exposure share-expert share-metrics no-share-metrics moments',

@@ -7,6 +7,7 @@ export interface LeadOptions {
   trial?: boolean
   startOver?: boolean
   minSites?: number
+  waitForLinks?: boolean
   keepRounds?: number
 }
 
@@ -36,6 +37,7 @@ export function addLeadOptions(command: Command): Command {
       'Call the round off unless at least n sites join within --wait-timeout, and at least n finish it',
       integer(1),
     )
+    .option('--wait-for-links', 'Go on although slow links make the run very long; asked at a terminal')
     .option('--trial', "Do not use this round's model until `murmur adopt` chooses it")
     .addOption(shareSettingsOption())
     .addOption(keepRoundsOption())

@@ -1,12 +1,14 @@
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
 import { commandName } from '../../core/command-name.ts'
 import { splitShardName } from '../../core/model/shard-layout.ts'
+import { isLongWait } from '../../exchange/sparse/link-pace.ts'
 import type { Plan, PlanInit } from '../../experiment/plan/plan-forms.ts'
 import type { WritingPlan } from '../../experiment/plan/plan-writing.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { STAGED_BATCH, TUNING_BATCH } from '../../run/specification/stage-defaults.ts'
 import { formatBytes, formatCount, formatDuration, formatPercent, formatRough } from '../../tasks/format.ts'
+import type { RunEstimate } from '../../tasks/plan/estimate-run.ts'
 import type { FineTuningPlan } from '../../tasks/plan/plan-fine-tuning.ts'
 import type { RunPlan } from '../../tasks/plan/plan-run.ts'
 import type { StagesPlan } from '../../tasks/plan/plan-stages.ts'
@@ -59,6 +61,7 @@ function fineTuningText({ figures: { peers, links, fineTuning: estimate }, run, 
       'duration',
       `about ${formatDuration(totalMs)}: ${parts.map(([name, ms]) => `${name} ${formatDuration(ms)}`).join(', ')}`,
     ],
+    ['pace', algorithm === 'sparse' ? paceText(estimate.ms) : undefined],
     [
       'memory',
       `${formatBytes(estimate.memory)}${description.backend === 'pytorch' ? `, beside PyTorch's. ${description.memory?.summary}` : ''}`,
@@ -75,6 +78,13 @@ function fineTuningText({ figures: { peers, links, fineTuning: estimate }, run, 
         `${formatDuration(download.ms)} more, if each joiner has to fetch ${formatBytes(download.bytes)} first`,
     ],
   ]).join('\n')
+}
+
+/** Says why a run under `sparse` takes longer than its steps, if it does. */
+function paceText({ steps, network }: RunEstimate['ms']): string | undefined {
+  if (network === 0) return undefined
+  const question = isLongWait(steps + network, steps) ? '; `start` asks first, unless it has --wait-for-links' : ''
+  return `the steps wait until the links have carried what they learn, which a run with --time does not${question}`
 }
 
 function stagesText({ figures, run, tokens, choice, obstacle }: StagesPlan): string {

@@ -8,10 +8,10 @@ import type { SharedSum, SparseComponents } from './shared-sum.ts'
  * The bytes a parameter that a site should be able to send each other site over a whole run:
  * docs/internals/decisions/sparse-updates.md#the-pace-of-a-run.
  */
-export const TAUGHT_BYTES = 10
+const TAUGHT_BYTES = 10
 
-/** The most by which the links slow the steps down. A site whose own link is faster would not wait for longer. */
-export const MOST_SLOWDOWN = 100
+/** The most by which the links slow the steps down, whatever other sites claim. */
+const MOST_SLOWDOWN = 100
 
 /** A site whose link needs this many times as long as the run takes has to make do with rarer updates. */
 const LEFT_BEHIND = 2
@@ -27,6 +27,25 @@ const PROBE = { steps: 10, longestRun: 200, slowdown: 8, leastMs: 250 }
 
 /** The number of recent steps from which the time of computing is taken. */
 const RECENT = 16
+
+/** A run that the links make longer than both of these needs its founder's consent. */
+const LONG_WAIT = { slowdown: 10, ms: 3_600_000 }
+
+export const isLongWait = (totalMs: number, computeMs: number): boolean =>
+  totalMs > Math.max(LONG_WAIT.ms, LONG_WAIT.slowdown * computeMs)
+
+/**
+ * Returns the bytes that a site should be able to send each other site over a run.
+ * @param passBytes the most bytes that one update of every range has. A step sends no more than that.
+ */
+const taughtBytes = (values: number, steps: number, passBytes: number): number =>
+  Math.min(TAUGHT_BYTES * values, steps * passBytes)
+
+/** Returns the milliseconds that a run's steps take with their waits, if a link carries `rate` bytes a millisecond to each site. */
+export function pacedMs(run: Record<'values' | 'steps' | 'passBytes' | 'computeMs', number>, rate: number): number {
+  const { values, steps, passBytes, computeMs } = run
+  return Math.max(computeMs, Math.min(MOST_SLOWDOWN * computeMs, taughtBytes(values, steps, passBytes) / rate))
+}
 
 export interface LinkPaceComponents extends SparseComponents {
   sum: Pick<SharedSum, 'claimsOf'>
@@ -46,7 +65,8 @@ export class LinkPace {
   /** The least milliseconds from the beginning of one step to that of the next. */
   stepMs = 0
   readonly #c: LinkPaceComponents
-  readonly #wantedBytes: number
+  /** The number of trained values. */
+  readonly #values: number
   readonly #passBytes: number
   /** The milliseconds that the recent steps took without any wait. */
   readonly #computed: number[] = []
@@ -55,11 +75,11 @@ export class LinkPace {
   #step = 0
   #counted = 0
 
-  /** @param passBytes the most bytes that one update of every range has. A step sends no more than that. */
+  /** @param passBytes see `taughtBytes` */
   constructor(components: LinkPaceComponents, passBytes: number) {
     this.#c = components
     this.#passBytes = passBytes
-    this.#wantedBytes = TAUGHT_BYTES * components.ranges.reduce((total, { tensors }) => total + lengthOf(tensors), 0)
+    this.#values = components.ranges.reduce((total, { tensors }) => total + lengthOf(tensors), 0)
   }
 
   get #steps(): number {
@@ -100,7 +120,9 @@ export class LinkPace {
    * Returns the longest period at which the run sends enough, or Infinity if the steps do not wait for this site's link.
    */
   longestPeriod(stepMs: number): number {
-    return this.isLeftBehind(stepMs) ? Infinity : Math.floor((this.#steps * this.#passBytes) / this.#wantedBytes)
+    return this.isLeftBehind(stepMs)
+      ? Infinity
+      : Math.floor((this.#steps * this.#passBytes) / (TAUGHT_BYTES * this.#values))
   }
 
   /** Call it when the trainer may go on. */
@@ -118,7 +140,7 @@ export class LinkPace {
     const [steps, rate = Infinity, computeMs] = [this.#steps, feeds.sendingRate, median(this.#computed)]
     // A link that carries all that the processor affords is not the limit, however little that is.
     const isLimit = steps < Infinity && ownBytes / rate > (this.claimedMs > 0 ? STILL_LIMITED : 1) * computeMs
-    this.claimedMs = isLimit ? Math.min(this.#wantedBytes, steps * this.#passBytes) / rate : 0
+    this.claimedMs = isLimit ? taughtBytes(this.#values, steps, this.#passBytes) / rate : 0
     const usualMs = median([this.claimedMs, ...sites().map(site => sum.claimsOf(site)?.linkMs ?? 0)])
     this.stepMs = Math.min(usualMs / steps, MOST_SLOWDOWN * computeMs)
   }

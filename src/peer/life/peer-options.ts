@@ -2,6 +2,7 @@ import type { SharedMoments } from '../../exchange/averager.ts'
 import type { CheckpointStore } from '../../run/checkpoint/checkpoint-store.ts'
 import type { PrivacyBudget } from '../disclosure/privacy-budget.ts'
 import type { FinishInit } from '../member/ending.ts'
+import type { PaceNoticeInit } from '../progress/pace-notice.ts'
 import type { CollectionComponents } from '../shards/hosting/shard-collection.ts'
 import type { Throttle } from '../training/limits/cpu-throttle.ts'
 import type { PauseReason } from '../training/limits/pauses.ts'
@@ -19,7 +20,7 @@ export interface PeerComponents extends CollectionComponents, ScorecardComponent
 }
 
 /** The settings of a peer that `createPeer` builds. */
-export interface PeerInit extends ScorecardInit, FinishInit {
+export interface PeerInit extends ScorecardInit, FinishInit, PaceNoticeInit {
   /**
    * The number of peers, this one included, that must hold the swarm's parameters before the first step. Must be >= 1.
    * @default 1; but `startPeer` waits for a second site with data if sites bring their own

@@ -4,10 +4,12 @@ import { traitsOf } from '../../core/combinations/algorithms.ts'
 import type { TensorSpec } from '../../core/model/layout.ts'
 import { LINK_TIME, matrixOf, planSums, rankSetting } from '../../exchange/power-sgd/ranks.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/group-bounds.ts'
+import { pacedMs } from '../../exchange/sparse/link-pace.ts'
 import { lingerMs } from '../../peer/member/ending.ts'
 import { GENERATION, generationMs, scoredExamples, spareShares } from '../../peer/training/report/measuring-budget.ts'
 import { SHORT_RUN } from '../../peer/training/report/validation.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'
+import { paceOf } from '../../run/specification/sites.ts'
 import { formatDuration } from '../format.ts'
 import type { StepTimes } from './time-steps.ts'
 
@@ -163,21 +165,21 @@ const bytesPerMs = ({ bandwidth }: PlannedSites): number => 125 * bandwidth
  * research count as a ring all-reduce every `every` steps.
  */
 function traffic(
-  { averaging }: RunSpecification,
+  run: RunSpecification,
   { steps, computeMs, parameters, curveMs }: Record<'steps' | 'computeMs' | 'parameters' | 'curveMs', number>,
   sites: PlannedSites,
 ): { sent: number; waitMs: number; endMs: number } {
+  const { averaging } = run
   const others = sites.count - 1
   const rate = bytesPerMs(sites)
   if (others === 0 || averaging.algorithm === 'none') return { sent: 0, waitMs: 0, endMs: 0 }
   if (averaging.algorithm === 'sparse') {
+    const passBytes = SPARSE.densest * parameters
+    const isPaced = averaging.every === 'auto' && paceOf(run, true).mode === 'paced'
+    const ms = isPaced ? pacedMs({ values: parameters, steps, passBytes, computeMs }, rate / others) : computeMs
     const [least, most] = SPARSE.flushMs
-    const endMs = Math.min((others * parameters) / rate, most, Math.max(least, computeMs / 10))
-    return {
-      sent: Math.min(others * steps * SPARSE.densest * parameters, rate * computeMs) + rate * endMs,
-      waitMs: 0,
-      endMs,
-    }
+    const endMs = Math.min((others * parameters) / rate, most, Math.max(least, ms / 10))
+    return { sent: Math.min(others * steps * passBytes, rate * ms) + rate * endMs, waitMs: ms - computeMs, endMs }
   }
   const size = parameters * (VALUE_BYTES['codec' in averaging ? averaging.codec : 'int8'] ?? 4)
   const ring = (2 * others) / sites.count

@@ -70,6 +70,7 @@ const OF_PEER: Record<string, Effect> = {
   '--memory=1GB': { compute: { memory: 1e9 } },
   '--wait-for=3': { quorum: 3 },
   '--wait-timeout=1m': { waitTimeout: 60 },
+  '--wait-for-links': { waitForLinks: true },
   '--linger=7': { linger: 7 },
   '--allow-missing': { allowMissing: true },
   '--no-final-mean': { finalMean: false },

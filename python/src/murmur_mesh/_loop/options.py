@@ -82,6 +82,8 @@ class Options(TypedDict, total=False):
     name: str
     wait_for: int
     """The number of sites, this one included, that must be there before training. Default: 2 for a founder."""
+    wait_for_links: bool
+    """True lets `start` go on although slow links make the run very long. `AnswerNeeded` says how long."""
     allow_missing: bool
     """True ends without `SiteMissing` when a site has been lost."""
     wait_timeout: str

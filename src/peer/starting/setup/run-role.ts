@@ -24,6 +24,7 @@ import type { TransferAudit } from '../../training/recording/transfer-audit.ts'
 export interface RunRole
   extends Omit<TrainerRole, 'tokenizer' | 'models' | 'partition'>,
     Pick<SwarmMemberInit, 'keeps' | 'averager'>,
+    Pick<PeerInit, 'asksBeforeLongWait'>,
     Pick<OwnRun, 'directory' | 'weights' | 'dataWarning' | 'continues' | 'continuedBy'> {
   /** The partition of the data to train on. @default the one that the fewest peers train on */
   partition?: number | undefined
