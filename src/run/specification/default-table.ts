@@ -17,6 +17,8 @@ import { isUnset } from './unset-keys.ts'
 
 /** The learning rate of an adapter, whatever the size of its base: docs/reference/fine-tuning.md#settings. */
 const ADAPTER_RATE = 0.001
+/** Adam's first decay where `lagsWithMomentum`: docs/internals/decisions/measured-defaults.md#training. */
+const SHORT_MOMENTUM = 0.5
 /** The learning rate of a soft prompt, which has to move as far as embeddings lie apart. */
 const PROMPT_RATE = 0.01
 /** Seconds for an exchange of adapters: it waits for a step on both sides, which takes long with a large base. */
@@ -81,6 +83,18 @@ function canPool(run: RunSpecification): boolean {
   const hasKey = run.averaging.algorithm === 'pairwise' || run.averaging.algorithm === 'fragments'
   const isWhole = !obstacleToWholeModel(run) && !runFeatures(run).mixture
   return hasKey && trainsTogether(run) && isWhole && run.optimizer.kind !== 'sgd'
+}
+
+/**
+ * Whether the usual momentum would cost a run its learning. It delays a change that `sparse` delays again, which shows
+ * from about ten sites on. Less of it is known to help only an adapter at an ordinary rate, in a run that waits for its
+ * links, as one with a deadline or a fixed period does not.
+ */
+function lagsWithMomentum(run: RunSpecification): boolean {
+  const { lora, siteExperts, stages, sgd } = runFeatures(run)
+  const { averaging, optimizer, time } = run
+  const isPaced = averaging.algorithm === 'sparse' && averaging.every === 'auto' && time === undefined
+  return isPaced && lora && !siteExperts && !stages && !sgd && optimizer.learningRate <= ADAPTER_RATE
 }
 
 /** Returns a rule that gives these algorithms their paper's setting, so that a paper's name means that paper. */
@@ -263,6 +277,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
     },
   },
   { stage: 'start', key: 'averaging', value: defaultAveraging },
+  { stage: 'start', key: 'optimizer.beta1', value: run => when(lagsWithMomentum(run), SHORT_MOMENTUM) },
   asInPaper('averaging.aggregation', 'mean', ['choco', 'noloco', 'easgd', 'sparta', 'push-sum']),
   asInPaper('averaging.grid', true, ['moshpit']),
   { stage: 'start', key: 'averaging.every', value: run => when(isFragments(run), 'auto') },

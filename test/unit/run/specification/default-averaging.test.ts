@@ -99,3 +99,21 @@ test('a directory retains its algorithm on another device', async t => {
   t.is(await onDevice(LORA, false, { earlier: LORA + SPARSE }), 'sparse')
   t.is(await onDevice(LORA, true, { earlier: LORA }), 'pairwise')
 })
+
+test('only an adapter at an ordinary rate, in a sparse run that waits for its links, gets less momentum', t => {
+  const momentum = (yaml: string, isLoraOnGpu = true) =>
+    resolveDefaults(parseSpecification(`sites: {}\n${yaml}`), { start: { parameters: 6e6, isLoraOnGpu } }).optimizer
+  t.like(momentum(LORA), { beta1: 0.5 })
+  t.like(momentum(`${LORA}optimizer: {kind: adamw, learningRate: 0.0005}`), { beta1: 0.5 })
+  t.like(momentum(LORA, false), { beta1: 0.9 })
+  t.like(momentum(SPARSE), { beta1: 0.9 })
+  for (const more of [
+    'optimizer: {beta1: 0.9}',
+    'optimizer: {learningRate: 0.003}',
+    'time: 600',
+    'averaging: {every: 10}',
+    'stages: 2',
+    'adapter: {expert: true}',
+  ])
+    t.like(momentum(LORA + more), { beta1: 0.9 }, more)
+})
