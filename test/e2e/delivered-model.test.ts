@@ -1,4 +1,4 @@
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { readAnnouncement } from '../../src/peer/rounds/announcement.ts'
@@ -155,4 +155,16 @@ test.serial('--round next inherits the settings of the run that has continued it
   await murmur('train', yaml, '-d', run, '--steps', '6', ...CPU)
   t.regex((await murmur('train', '-d', run, '--round', 'next', ...CPU)).stdout, /^6 of 6 steps/)
   t.is((await readRound(run))!.round, 2)
+})
+
+test.serial('a restart remembers that the best model could not be written', async t => {
+  const { folder, yaml } = await runFolder(t, overfitting())
+  const run = join(folder, 'run')
+  const train = () => murmur('train', yaml, '-d', run, ...CPU)
+  const lacking = { code: 'STORAGE_FAILED', message: /best\/ lacks it/ }
+  await mkdir(run)
+  await writeFile(join(run, 'best'), 'a file in the way')
+  await t.throwsAsync(train(), lacking)
+  await rm(join(run, 'best'))
+  await t.throwsAsync(train(), lacking)
 })

@@ -1,28 +1,37 @@
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
+import { random } from '../../src/core/math/random.ts'
 import { readReport } from '../../src/run/records/report-files.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
-/** Split models whose training only harms them, as real processes: the validation text shares no byte with the data. */
+/**
+ * Split models that end worse than they once were, as real processes. If the validation text shares no byte with the
+ * data, the start is best. If it is the data's letters in a random order, the loss falls at first, and then rises.
+ */
 
 const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay', '--threads', '1']
 const MODEL = { layers: 2, width: 16, heads: 2, context: 16 }
 
-const LAYOUTS = {
-  stages: { model: MODEL, stages: 2 },
-  slices: { model: MODEL, slices: 2 },
-  'sequence-routed experts': { model: { ...MODEL, experts: 2 } },
-  'token-routed experts': { model: { ...MODEL, experts: 2, route: 'token', copyEvery: 10 } },
-}
+const LAYOUTS = [
+  ['stages', 'starting model', { model: MODEL, stages: 2 }],
+  ['slices', 'model of step', { model: MODEL, slices: 2 }],
+  ['sequence-routed experts', 'model of step', { model: { ...MODEL, experts: 2 } }],
+  ['token-routed experts', 'starting model', { model: { ...MODEL, experts: 2, route: 'token', copyEvery: 10 } }],
+] as const
 
-for (const [name, layout] of Object.entries(LAYOUTS))
-  test.serial(`a run with ${name} that ends worse than it began delivers its starting model`, async t => {
+for (const [name, which, layout] of LAYOUTS)
+  test.serial(`a run with ${name} that ends badly delivers the ${which}`, async t => {
     const { folder, text, write } = await runFolder(t)
     const validation = join(folder, 'other.txt')
-    await writeFile(validation, 'съешьжеещёэтихмягкихфранцузскихбулок'.repeat(200))
-    const settings = { data: { paths: [text], partitions: 2 }, steps: 40, optimizer: { learningRate: 0.02 } }
+    const isStart = which === 'starting model'
+    const shuffled = random('letters').shuffle([...(await readFile(text, 'utf8'))])
+    await writeFile(validation, isStart ? 'съешьжеещёэтихмягкихфранцузскихбулок'.repeat(200) : shuffled.join(''))
+    // Steps take milliseconds, and a busy machine misses some candidates, so the loss must be low for many of them.
+    const [steps, learningRate] = isStart ? [40, 0.02] : [400, 0.008]
+    const training = { steps, optimizer: { learningRate }, evaluation: { every: 20, batches: 2 } }
+    const settings = { data: { paths: [text], partitions: 2 }, ...training }
     const yaml = await write('split.yaml', { ...layout, ...settings })
     const spawn = (...args: string[]) => spawnMurmur(t, args, { cwd: folder })
     const succeed = async (...args: string[]) => {
@@ -48,9 +57,10 @@ for (const [name, layout] of Object.entries(LAYOUTS))
     t.is(b!.bestModel, a!.bestModel)
 
     const [delivered, final] = [await lossOf('a'), await lossOf('a/checkpoints')]
-    t.true(Math.abs(delivered - Math.log(256)) < 0.3, `${delivered} is not the loss of random weights`)
+    const gain = Math.log(256) - delivered
+    t.true(isStart ? Math.abs(gain) < 0.3 : gain > 1, `it has gained ${gain} on random weights`)
     t.true(final > delivered + 0.5)
     // The second host has collected nothing, so the snapshot is made of both directories' own shards.
-    t.regex((await succeed('snapshot', 'b', 'a', '-d', 'copy')).err, /Using the starting model in .*best/)
+    t.regex((await succeed('snapshot', 'b', 'a', '-d', 'copy')).err, new RegExp(`Using the ${which}.* in .*best`))
     t.is(await lossOf('copy'), delivered)
   })

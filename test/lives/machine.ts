@@ -149,8 +149,8 @@ export class Machine {
         write: async (name, copy) => void this.#copies.set(name, copy),
         read: async name => this.#copies.get(name),
       },
-      storePart: async ({ name, parameters, isStart }) => {
-        if (!isStart) this.collected[name] = ageOf(name, parameters)
+      storePart: async ({ name, parameters, isBest }) => {
+        if (!isBest) this.collected[name] = ageOf(name, parameters)
       },
     }
   }

@@ -1,4 +1,5 @@
 import test from 'ava'
+import type { Batch } from '../../src/compute/engine/engine.ts'
 import { hashOfModel } from '../../src/peer/training/report/scorecard.ts'
 import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
@@ -19,7 +20,9 @@ async function train(settings: object, sites: Record<string, VirtualSite> = SITE
     },
   })
   const run = await trainSites(
-    Object.fromEntries(Object.entries(sites).map(([id, site]) => [id, { ...site, kept: storeOf(id) }])),
+    Object.fromEntries(
+      Object.entries(sites).map(([id, site]) => [id, site.isVolunteer ? site : { ...site, kept: storeOf(id) }]),
+    ),
     {
       steps: 60,
       optimizer: { kind: 'adamw', learningRate: 0.003 },
@@ -137,3 +140,35 @@ test.serial('all deliver the final model if one site joined after the best was s
   t.like(all('a', 'state').find(({ state }) => state === 'stopping')!.best, { isUsed: false })
   for (const id of 'abc') t.is(all(id, 'report')[0]!.bestModel, undefined)
 })
+
+/** From its 25th step on, the peer trains on one letter, and so forgets all others. */
+const narrowsLate: VirtualSite['ports'] = () => ({
+  graph(graph) {
+    let steps = 0
+    const narrowed = (batch: Batch): Batch =>
+      Object.fromEntries(Object.entries(batch).map(([name, values]) => [name, values.slice().fill(120)]))
+    return {
+      ...graph,
+      lossAndGradients: (batch, init) => graph.lossAndGradients(++steps < 25 ? batch : narrowed(batch), init),
+    }
+  },
+})
+
+for (const [name, late] of [
+  ['a volunteer', { isVolunteer: true }],
+  ['another peer', {}],
+] as const)
+  test.serial(`a peer that has finished keeps its model from the late work of ${name}`, async t => {
+    const settings = {
+      ...overfitting(2),
+      sites: undefined,
+      steps: 60,
+      optimizer: { kind: 'adamw', learningRate: 0.01 },
+      averaging: { algorithm: 'pairwise', every: 4 },
+      evaluation: { every: 1e6, batches: 2 },
+    }
+    const { all } = await train(settings, { a: {}, b: { ...late, step: 0.6, ports: narrowsLate } })
+    const { bestModel, sites } = all('a', 'report')[0]!
+    t.truthy(bestModel)
+    t.like(sites[0]!.best, { model: bestModel, step: 60 })
+  })

@@ -42,7 +42,7 @@ interface FineTuning {
   /** The steps in which a peer's link carries a byte a parameter of the whole adapter. */
   R: number
   /** Keys of run.yaml. With `stages`, each site brings one host for each stage. */
-  settings: { stages?: number; steps: number; averaging?: object }
+  settings: { stages?: number; steps: number; averaging?: object; evaluation?: object }
   /** The peer that is killed at two fifths of the run, and starts again five seconds later. */
   kills?: string
   /** Returns further options of a peer. */

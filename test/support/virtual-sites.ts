@@ -30,6 +30,7 @@ export interface VirtualSite {
   restarts?: number
   clockOffset?: number
   kept?: VirtualPeerInit['kept']
+  isVolunteer?: boolean
   attack?: AttackInit['kind']
   /** It trains on, but nothing passes between it and the sites without this. */
   apart?: [from: number, to: number]
@@ -96,6 +97,7 @@ export async function trainSites(
         steps: () => () => 1000 * step + links.pausedFor(id),
         keepsCheckpoints: true,
         kept: sites[id]!.kept,
+        isVolunteer: sites[id]!.isVolunteer,
         disguise: attack
           ? disguise(attacks[attack](knowledge), knowledge)
           : ports && { ...disguise({}, knowledge), ...ports(time) },

@@ -139,14 +139,14 @@ export interface Division {
 /** The name of a stage or slice, which is also that of its first shard. */
 export const splitShardName = (kind: Division['kind'], index: number): string => `${kind}-${index}`
 
-/** The name under which peers ask for the values that a shard began the run with. */
-export const atStart = (shard: string): string => `starting ${shard}`
+/** The name under which peers ask for a shard's values in the best model. */
+export const atBest = (shard: string): string => `best ${shard}`
 
-/** Renames a layout's shards, so that fetching them gives the values that they began the run with. */
-export function layoutAtStart({ tensors, shards, length }: ParameterLayout): ParameterLayout {
+/** Renames a layout's shards, so that fetching them gives their values in the best model. */
+export function layoutAtBest({ tensors, shards, length }: ParameterLayout): ParameterLayout {
   return {
-    tensors: tensors.map(slot => ({ ...slot, shard: atStart(slot.shard) })),
-    shards: shards.map(shard => ({ ...shard, name: atStart(shard.name) })),
+    tensors: tensors.map(slot => ({ ...slot, shard: atBest(slot.shard) })),
+    shards: shards.map(shard => ({ ...shard, name: atBest(shard.name) })),
     length,
   }
 }

@@ -60,6 +60,8 @@ export interface VirtualPeerInit {
   keepsCheckpoints: boolean
   /** Where the peer stores its best model. @default it stores none */
   kept?: CheckpointStore['kept']
+  /** Whether the peer stands for a page in a browser. @default false */
+  isVolunteer?: boolean | undefined
   onEvent(event: TelemetryEvent): void
   /** Called when the peer ends by itself: its steps are done, or it failed. */
   onEnd(error: unknown): void
@@ -193,6 +195,7 @@ export class VirtualPeer {
         specification,
         averager: this.#init.averager,
         region,
+        isVolunteer: this.#init.isVolunteer,
         resumed: this.#checkpoint,
         introducer,
         quorum: life === 0 ? quorum : 1,

@@ -96,6 +96,8 @@ const Status = z.strictObject({
     .string()
     .regex(/^[\p{L}\p{N}._-]{1,64}$/u)
     .optional(),
+  /** Present if the peer is a page in a browser. */
+  isVolunteer: z.literal(true).optional(),
   /** The newest exchanges that the peer initiated since its last status. */
   exchanges: z.array(ReportedExchange).max(MAX_REPORTED_EXCHANGES).optional(),
   /** The peer's newest calls since its last status. Set only in a run whose model is cut into stages. */

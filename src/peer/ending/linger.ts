@@ -2,6 +2,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { release } from '../../core/vectors/long-vector.ts'
 import { type ModelState, restoreModel, saveModel } from '../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import { LATE_WORK } from '../member/ending.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
 import { isLeftOut } from '../member/vitals.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
@@ -43,11 +44,6 @@ async function awaitSwarm(
   tell(EVERYWHERE)
 }
 
-/**
- * A site has stopped early if another goes on for more than this share of its steps, and for more than this many steps.
- */
-const EARLY = { share: 0.1, steps: 10 }
-
 export interface LingerInit
   extends Pick<RunProgress, 'plan' | 'roster' | 'pacer' | 'reports' | 'models' | 'common' | 'ownReport'> {
   specification: RunSpecification
@@ -71,7 +67,7 @@ export async function linger(
 ): Promise<boolean> {
   const { plan, roster, pacer, reports, models, common } = init
   const { lineage } = models
-  const isInStep = (done = 0): boolean => plan.pace.sites === 'needed' && done >= 1 - EARLY.share
+  const isInStep = (done = 0): boolean => plan.pace.sites === 'needed' && done >= 1 - LATE_WORK.share
   // A shared model has no final mean, in which a site's own parameters could still count.
   const mayGoBack = plan.pace.sites !== 'replaceable' && !plan.cut.aborted && !common.isReplicated
   const others = mayGoBack ? roster.followed() : []
@@ -111,7 +107,7 @@ export async function linger(
     behind.some(
       ({ status, hasParticipated, hasFinished }, i) =>
         hasParticipated &&
-        status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
+        status!.step - before[i]! > Math.max(LATE_WORK.steps, hasFinished ? LATE_WORK.share * status!.step : 0),
     )
   if (isEarly) {
     // Averaging without training has pulled the model towards sites that have forgotten this one's data.

@@ -1,9 +1,12 @@
 import type { RunReport, SiteScores } from '../../core/events/run-report.ts'
 import type { RunResult } from '../../core/events/telemetry.ts'
 import { type ModelVersion, stepsOf } from '../../core/model/model-version.ts'
+import { clearlyLowerLoss } from '../../run/records/best-scores.ts'
+import { shareable } from '../disclosure/disclosure.ts'
 import { conclude } from '../ending/conclude.ts'
 import { finishLeftOut } from '../ending/finish-left-out.ts'
 import { ENDS_ALONE, type Ending, lingerMs } from '../member/ending.ts'
+import type { TrialScore } from '../member/hosting.ts'
 import { buildReport, mergeReports, reportEvent } from '../training/report/build-report.ts'
 import { warnIfWorse } from '../training/report/warn-if-worse.ts'
 import { transferTimeout } from '../transfer/state-protocol.ts'
@@ -19,17 +22,19 @@ const LEAST_RESULTS_MS = 5000
 export async function endRun(site: LocalSite, signal: AbortSignal): Promise<void> {
   const { components, init, member, hosting, progress, recovery, keepers, checkpointing } = site
   const ending = await averageWithOthers(site, signal)
+  // The ending needs the trainer, and the hosts of a split model are about to tell what has reached their best/.
+  if (hosting.best) await site.restorePoints.stop()
+  else site.restorePoints.onEnding()
   await member.averaging.stop()
   recovery.close()
   const kept = ending.isMean || ending.refusedMean ? undefined : await keepers.adoptFinal(recovery, signal)
   const waitMs = resultsMs(site)
-  // The hosts tell each other which starting shards they hold, so those must have reached the disk.
-  if (hosting.start) await site.restorePoints.stop()
   const shards = await hosting.assemble(waitMs, signal)
   const { scores, version } = await scoreFinalModel(site, ending, kept, signal)
   const ended = { ...init, ...progress, ending, scores, kept, shards, waitMs }
   const result = await conclude(components, member, ended, signal)
-  const report = await writeReport(site, result, kept, version, signal)
+  await tryBestShards(site, result, waitMs, signal)
+  const report = await writeReport(site, result, kept, version)
   if (!member.isLeftOut) warnIfWorse({ ...components, ...progress }, scores, report)
   if (!member.isLeftOut) await keepers.handOver(report, { waitMs, save: checkpointing.save }, signal)
 }
@@ -73,13 +78,40 @@ async function scoreFinalModel(
   return { scores, version }
 }
 
+/** Scores a split run's best model exactly, if it seems clearly better than the final one, and tells the other peers. */
+async function tryBestShards(
+  { components, member, hosting, progress, scorecard, restorePoints }: LocalSite,
+  result: RunResult,
+  waitMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!hosting.best) return
+  const { transport, reportStore } = components
+  const { ownReport } = progress
+  const { scores } = scorecard
+  const { sites } = buildReport(
+    progress,
+    result,
+    { self: transport.id, own: member.hasText ? scores : undefined },
+    undefined,
+  )
+  // The stored report of a run that is started again has decided already.
+  const isDue = reportStore?.report?.model !== result.model && clearlyLowerLoss(sites) !== undefined
+  const score: TrialScore = async (values, canMeasure) => {
+    await restorePoints.onTrial(values, canMeasure, signal)
+    const best = await restorePoints.finalScore()
+    if (best) scores.best = best
+    ownReport.tell({ result: { ...ownReport.told.result!, scores: shareable(scores) } })
+  }
+  await hosting.best.tryOut({ isDue, waitMs }, score, signal)
+}
+
 /** Joins all sites' scores in the run's report, and records it. */
 async function writeReport(
   { components, member, progress, scorecard, restorePoints }: LocalSite,
   result: RunResult,
   kept: RunReport | undefined,
   version: ModelVersion | undefined,
-  signal: AbortSignal,
 ): Promise<RunReport> {
   const { telemetry, transport, reportStore } = components
   const author = { self: transport.id, own: member.hasText ? scorecard.scores : undefined }
@@ -92,7 +124,7 @@ async function writeReport(
       : site,
   )
   scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
-  await restorePoints.onFinal({ ...report, sites }, signal)
+  await restorePoints.onFinal({ ...report, sites })
   telemetry.record(reportEvent(scorecard.report))
   return scorecard.report
 }

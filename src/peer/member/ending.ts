@@ -13,6 +13,9 @@ const DEFAULT_LINGER = 30
  */
 const SITE_LINGER = 600
 
+/** A site has stopped early if another goes on for more than this share of its steps, and for more than this many steps. */
+export const LATE_WORK = { share: 0.1, steps: 10 }
+
 export interface FinishInit {
   /**
    * The seconds that a peer waits for others. Where sites train together, it is the wait for one that is away or makes

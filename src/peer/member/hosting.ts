@@ -6,13 +6,36 @@ import type { ShardCopy } from '../../run/checkpoint/copy-store.ts'
 import type { SavedShards, ShardClaims } from '../../run/checkpoint/shard-claims.ts'
 import type { KeptCopies } from '../transfer/serve-state.ts'
 
-/** The model that a run with stages, slices or pinned experts began with. */
-export interface SplitStart {
-  /** Its shards, once `assemble` has found a holder for each. `model` is the hash that follows from them. */
-  readonly shards: readonly ShardResult[] | undefined
-  readonly model: string | undefined
-  /** Returns this peer's share of it, from best/ or else from another host. Never rejects. */
-  ownValues(signal: AbortSignal): Promise<Float32Array | undefined>
+/** The values that the hosts of a split model have chosen for its best candidate. */
+export interface AgreedBest {
+  candidate: string
+  /** The step of the first shard's holder. */
+  step: number
+  shards: readonly ShardResult[]
+  /** The hash that follows from the shards. */
+  model: string
+}
+
+/**
+ * Called while the trainer holds these values, this peer's share of the agreed model.
+ * @param canMeasure whether a validation now measures that very model
+ */
+export type TrialScore = (values: Float32Array, canMeasure: boolean) => Promise<void>
+
+/** The best model of a run with stages, slices or pinned experts, of which each host stores its own shards. */
+export interface SplitBest {
+  /** Whether these peers, together with this one, host every shard. */
+  isCoveredBy(peers: readonly PeerId[]): boolean
+  /** Set by `assemble`, if it finds a holder for each shard of a candidate. */
+  readonly agreed: AgreedBest | undefined
+  /** Otherwise, the shards of this peer's best candidate that no host has. */
+  readonly lacking: readonly string[]
+  /**
+   * Has all hosts load the agreed model, so that the sites can score it. Every peer calls this once, after all have
+   * told their results.
+   * @param init whether this peer sees a need for it, and the longest wait for another peer
+   */
+  tryOut(init: { isDue: boolean; waitMs: number }, score: TrialScore, signal: AbortSignal): Promise<void>
 }
 
 /** Whether a stored model has the shards that a peer holds now. The peer may have moved, or host other experts. */
@@ -34,8 +57,8 @@ export interface Hosting {
   readonly versions?: { claims(): ShardClaims; onClaims(peer: PeerId, claims?: ShardClaims): void; save(): SavedShards }
   /** The copies of other hosts' shards that this peer keeps, and that joiners may fetch. */
   readonly kept?: KeptCopies & { read(name: string): Promise<ShardCopy | undefined> }
-  /** Present with `versions`. No peer can score a candidate of such a model alone, so only its start competes with its end. */
-  readonly start?: SplitStart
+  /** Present with `versions`. */
+  readonly best?: SplitBest
   /** Tells a download which experts no other peer can send. */
   readonly experts?: {
     unshared(): string[]

@@ -87,6 +87,8 @@ export interface SwarmMemberInit {
   name?: string
   /** Where this peer is, for algorithms that average often inside a region and seldom between. @default unknown */
   region?: string
+  /** Whether this peer is a page in a browser, which stores no model, and so has no say in the best one. @default false */
+  isVolunteer?: boolean | undefined
 }
 
 export interface Progress {
@@ -203,8 +205,8 @@ export class SwarmMember {
   /** Begins to send heartbeats and to answer other peers. Joiners get parameters only in a phase that has a model. */
   async open(common: CommonModel, signal: AbortSignal): Promise<void> {
     const { transport, trainer, clock, life } = this.#c
-    const { region, name } = this.#init
-    this.membership.update({ backend: trainer.description.backend, region, name })
+    const { region, name, isVolunteer } = this.#init
+    this.membership.update({ backend: trainer.description.backend, region, name, ...(isVolunteer && { isVolunteer }) })
     await common.open()
     await this.hosting.open()
     const layout = () => (this.sendsCopies ? trainer.layout : this.#layout)

@@ -47,6 +47,9 @@ export interface FoundCheckpoint<State = CheckpointState> {
 /** Whether a checkpoint is a best model that is the one which its run began with. */
 export const isStartingModel = ({ state }: FoundCheckpoint): boolean => state.progress?.scored?.isStart === true
 
+/** Returns the name of the candidate for the best model that a checkpoint holds some shards of, if it does. */
+export const candidateOf = ({ state }: FoundCheckpoint): string | undefined => state.progress?.scored?.candidate
+
 /**
  * Writes a checkpoint into a folder, which is made if need be, so that a crash at any instant leaves either all of it
  * or nothing: into another file first, synced, then renamed. Older ones are removed only after that; newer ones, which a

@@ -7,13 +7,7 @@ import type { ParameterLayout } from '../../core/model/layout.ts'
 import { isSplitShard } from '../../core/model/shard-layout.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import {
-  type FoundCheckpoint,
-  isStartingModel,
-  latestCheckpoint,
-  listCheckpoints,
-  writeCheckpoint,
-} from './checkpoint.ts'
+import { candidateOf, type FoundCheckpoint, latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 import type { CopyStore } from './copy-store.ts'
 import type { RunPaths } from './run-directory.ts'
@@ -25,8 +19,8 @@ import { shardLayouts } from './shard-layouts.ts'
  */
 const FOLDER = 'parts'
 
-/** The like folder for the values that they began the run with, which complete a starting model in best/. */
-const STARTS = join('best', FOLDER)
+/** The like folder for their values in the best model, which complete the checkpoint in best/. */
+const BEST = join('best', FOLDER)
 
 /**
  * The like folder for the copies that it keeps during the run. No command takes these for shards of the final model.
@@ -39,14 +33,14 @@ export type PartStore = (part: {
   layout: ParameterLayout
   parameters: Float32Array
   step: number
-  /** Whether these are the values that the run began with. @default false */
-  isStart?: boolean
+  /** Whether these are the values of the best model. @default false */
+  isBest?: boolean
 }) => Promise<void>
 
 /** Returns a function that stores other peers' final stages, slices or experts in a run directory. */
 export function partStore(directory: string, specification: RunSpecification): PartStore {
   return async part => {
-    const folder = join(directory, part.isStart ? STARTS : FOLDER, part.name)
+    const folder = join(directory, part.isBest ? BEST : FOLDER, part.name)
     await writeCheckpoint(folder, stateOf(part, specification), ONLY_ONE)
   }
 }
@@ -107,7 +101,7 @@ function stateOf(
 
 /** Returns the folders of the collected shards that belong with a checkpoint of a run directory, by name. */
 export async function collectedShards(found: FoundCheckpoint): Promise<Map<string, string>> {
-  const folder = join(dirname(dirname(resolve(found.path))), isStartingModel(found) ? STARTS : FOLDER)
+  const folder = join(dirname(dirname(resolve(found.path))), candidateOf(found) ? BEST : FOLDER)
   const parts = new Map<string, string>()
   // Most run directories have no such folder. Callers report the shards that they then lack.
   for (const name of await readdir(folder).catch(() => [])) {

@@ -8,7 +8,7 @@ import { sharedFloats } from '../../core/vectors/parameters.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import { type Invitation, isInvitation, parseInvitation } from '../access/invitation.ts'
 import { describeBase } from '../model-files/cached-model-path.ts'
-import { isStartingModel, listCheckpoints } from './checkpoint.ts'
+import { candidateOf, listCheckpoints } from './checkpoint.ts'
 import { isDirectory, type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
 import { type StoredRound, storedRounds } from './stored-rounds.ts'
 
@@ -38,26 +38,28 @@ export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint)
 
 /**
  * Returns the swarm that is to complete a checkpoint, if the place is an invitation.
- * @throws MurmurError `USAGE` for a starting model, which trained shards would not fit
+ * @throws MurmurError `USAGE` for an earlier best model, which the hosts' present shards would not fit
  */
 export function swarmAt(place: string, opened: OpenedCheckpoint): Invitation | undefined {
   if (!isInvitation(place)) return undefined
-  if (!isStartingModel(opened)) return parseInvitation(place)
-  throw usage(`${opened.path} is the run's starting model: pass --from with run directories instead of an invitation`)
+  if (!candidateOf(opened)) return parseInvitation(place)
+  throw usage(
+    `${opened.path} is a part of the run's best model: pass --from with run directories instead of an invitation`,
+  )
 }
 
 /**
- * Opens the shards of another peer that belong with a checkpoint: its starting ones for a starting model, and otherwise
- * its newest. Returns undefined for a run directory without the former.
+ * Opens the shards of another peer that belong with a checkpoint: those of the same candidate for a best model, and
+ * otherwise its newest. Returns undefined for a run directory without the former.
  * @throws MurmurError see `openFromRun`
  */
 export async function openShardsFor(opened: OpenedCheckpoint, place: string): Promise<OpenedCheckpoint | undefined> {
   const { runId } = opened.state
-  const kept = isStartingModel(opened) ? await roundOf(place, runId) : undefined
+  const kept = candidateOf(opened) ? await roundOf(place, runId) : undefined
   if (!kept) return await openFromRun(place, runId)
   const folder = join(kept.directory, 'best')
   const other = (await listCheckpoints(folder)).length > 0 ? await openFromRun(folder, runId) : undefined
-  return other && isStartingModel(other) ? other : undefined
+  return other && candidateOf(other) === candidateOf(opened) ? other : undefined
 }
 
 async function roundOf(place: string, run: string): Promise<StoredRound | undefined> {

@@ -82,7 +82,7 @@ export async function deliveredState(
   const { model, shards } = newest.state.progress?.result ?? {}
   const path = await deliveredBest(directory, model)
   if (!path) {
-    // A later host's final shard does not fit the others' starting ones. Without `hosts` it fetches the right one.
+    // A later host's final shard does not fit the others' best ones. Without `hosts` it fetches the right one.
     const isRejected = shards && splitIndexOf(newest.state.hosts?.[0] ?? '') && (await bestInstead(directory, model))
     return isRejected ? { ...newest, state: { ...newest.state, hosts: [] } } : newest
   }

@@ -45,10 +45,16 @@ export const savedProgress = z.object({
   validation: z.record(z.string(), z.number()).optional(),
   /**
    * The hash of the parameters that were scored, and the losses that stand in for absent sites'. Only the best model
-   * has it. `isStart` marks the model that the run began with.
+   * has it. `isStart` marks the model that the run began with. `candidate` is the name under which the hosts of a
+   * split model have each stored their own shards.
    */
   scored: z
-    .object({ model: z.string(), presumed: z.record(z.string(), z.number()), isStart: z.literal(true).optional() })
+    .object({
+      model: z.string(),
+      presumed: z.record(z.string(), z.number()),
+      isStart: z.literal(true).optional(),
+      candidate: z.string().optional(),
+    })
     .optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: logCounts.optional(),

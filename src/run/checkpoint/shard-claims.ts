@@ -20,13 +20,20 @@ const knownShard = shardState.extend({
  */
 export const shardClaims = z.array(knownShard.extend({ held: shardState.optional() })).max(MAX_SHARDS)
 
-/** The shards that a peer ends with. `start` is the hash that one began the run with, if the peer has those values. */
+/** The name of the model that a split run began with, as a candidate for the best one. Later ones are named by a hash. */
+export const START_CANDIDATE = 'start'
+
+/** A host's values of a shard in best/: the candidate that they belong to, and the host's step when it copied them. */
+const bestShard = z.object({ candidate: z.string().min(1).max(64), step: count, hash: modelHash })
+
+/** The shards that a peer ends with. `trial` is how far the peer has come in measuring the best model at the end. */
 export const finalShards = z
   .array(
     shardState.extend({
       name: shardName,
       hash: modelHash,
-      start: modelHash.optional(),
+      best: bestShard.optional(),
+      trial: z.enum(['loaded', 'scored', 'declined']).optional(),
       isCopy: z.boolean().optional(),
     }),
   )
@@ -43,6 +50,7 @@ export const savedShards = z.object({
 export type ShardState = z.output<typeof shardState>
 export type KnownShard = z.output<typeof knownShard>
 export type ShardClaims = z.output<typeof shardClaims>
+export type BestShard = z.output<typeof bestShard>
 export type FinalShard = z.output<typeof finalShards>[number]
 export type SavedShards = z.output<typeof savedShards>
 

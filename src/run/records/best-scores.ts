@@ -102,6 +102,11 @@ export function agreedBest(all: readonly ReportedSite[]): string | undefined {
   const sites = group.every(({ best }) => best?.isStart) ? group : all
   const model = sites[0]?.best?.model
   const isAgreed = sites.every(({ best, otherModel }) => best?.isOffered && best.model === model && !otherModel)
-  const losses = isAgreed && clearlyLowerLoss(sites)
-  return losses && !isFinalMoreAccurate(sites) && !isLuckyStart(sites, losses) ? model : undefined
+  return isAgreed && isWorthDelivering(sites) ? model : undefined
+}
+
+/** Whether the sites' best model is clearly better than their final one. */
+export function isWorthDelivering(sites: readonly ReportedSite[]): boolean {
+  const losses = clearlyLowerLoss(sites)
+  return losses !== undefined && !isFinalMoreAccurate(sites) && !isLuckyStart(sites, losses)
 }

@@ -126,6 +126,11 @@ export const baselineSchema = scoresSchema.omit({ after: true, best: true }).ext
     .extend({ rollbacks: count })
     .optional()
     .catch(undefined),
+  /** Why best/ lacks a better model, and the sites' joint loss with that one. `isLost` if it lacks another host's shard. */
+  unsaved: z
+    .object({ loss: measured.optional(), cause: z.string(), isLost: z.literal(true).optional() })
+    .optional()
+    .catch(undefined),
 })
 
 const site = z.object({

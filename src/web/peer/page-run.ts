@@ -115,7 +115,7 @@ export class PageRun {
     const withholds = files.length > 0 && !sharesScores ? ABOUT_FILES : []
     const peer = createPeer(
       { ...components, random: random(transport.id) },
-      { specification, introducer, resumed: this.#resumed, joins: true, name, withholds },
+      { specification, introducer, resumed: this.#resumed, joins: true, isVolunteer: true, name, withholds },
     )
     await peer.run(AbortSignal.any([signal, slept.signal, excluded]))
     excluded.throwIfAborted()

@@ -36,6 +36,8 @@ export function jointLoss(scores: readonly SiteScore[], lossOf = (score: SiteSco
 
 interface BestModelInit {
   self: string
+  /** Whether each host stores only some shards of a candidate, so that all must decide alike. @default false */
+  isSplit?: boolean
   /** Whether a site has data of its own, and still belongs to the run. */
   isNeeded(peer: string): boolean
 }
@@ -46,7 +48,7 @@ interface BestModelInit {
  */
 export class BestModel {
   /** The best model so far. Its owner sets this once that model is on the disk. */
-  current: (Standing & { step: number }) | undefined
+  current: (Standing & { step: number; candidate?: string | undefined }) | undefined
   readonly #init: BestModelInit
 
   constructor(init: BestModelInit) {
@@ -68,6 +70,7 @@ export class BestModel {
     // The starting model is exempt: some site may always lose a little by the others' data, and all must decide alike.
     const isUseless =
       !isFinal &&
+      !this.#init.isSplit &&
       !this.current.isStart &&
       own !== undefined &&
       own.loss > Math.max(own.before ?? Infinity, this.#currentLoss(own))

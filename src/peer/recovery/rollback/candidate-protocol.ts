@@ -14,12 +14,15 @@ import { measured, modelHash } from '../../../run/records/report-schema.ts'
 
 // The protocol by which all sites score the same snapshot of the model, a candidate for the best one. The proposer
 // opens one stream to each site, which carries in turn: an offer, the values that the site lacks, the site's score, and
-// all sites' scores.
+// all sites' scores. For a split model no values are sent, and every host copies its own shards.
 
 export const offerSchema = z.object({
   run: z.string().max(128),
+  /** The hash of the parameters. A split candidate has none yet, so there it is only a name. */
   model: modelHash,
   rollbacks: z.int().min(0),
+  /** Present if the proposer has finished, and offers its last model. */
+  isLast: z.literal(true).optional(),
   /** `logs` identifies the model under `sparse`, and `generation` in a secure run. */
   logs: logCounts.optional(),
   generation: z.int().min(0).optional(),

@@ -1,4 +1,5 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
+import { sha256Of } from '../../../core/bytes/sha256.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import type { ShardResult } from '../../../core/events/run-report.ts'
 import { warn } from '../../../core/events/telemetry.ts'
@@ -13,9 +14,8 @@ import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import type { Candidates } from '../../member/common-model.ts'
+import type { Candidates, Origin } from '../../member/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
-import { isLeftOut } from '../../member/vitals.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 import type { MeasuringBudget } from '../../training/report/measuring-budget.ts'
 import { type SiteScore, weightOf } from './best-model.ts'
@@ -28,6 +28,7 @@ import {
   resultSchema,
 } from './candidate-protocol.ts'
 import { ScorePoll } from './score-poll.ts'
+import { awaitsLateWork, scorersOf } from './scorers.ts'
 import { ScoringBudget } from './scoring-budget.ts'
 
 /** The milliseconds between two checks of whether a site is still there. */
@@ -39,6 +40,9 @@ const PATIENCE = { ms: 120_000, times: 10 }
 /** The number of validations that a site lets pass for each site with a lower id, before it proposes in their place. */
 const TURNS = 2
 
+/** A finished site offers its last model so often, and after so many milliseconds again, if others were busy with theirs. */
+const LAST = { offers: 3, againMs: 3000 }
+
 const OVER = new MurmurError({ code: 'CANCELLED', message: 'Training is over' })
 
 /** A snapshot of the parameters that may become the best model, and this site's step and version at that time. */
@@ -46,6 +50,8 @@ export interface Candidate {
   parameters: LongSource
   /** The hash of the parameters. */
   model: string
+  /** The name by which the hosts of a split model know this candidate. @default the model is whole */
+  name?: string | undefined
   step: number
   version: ModelVersion
   /** What this site measured for the parameters, if it has validation data. */
@@ -54,6 +60,14 @@ export interface Candidate {
   shards?: readonly ShardResult[] | undefined
   /** Whether this is the model that the run has ended with. @default false */
   isFinal?: boolean
+}
+
+/** How a site offers a candidate. */
+interface Proposal {
+  others: readonly PeerId[]
+  /** When the site began to prepare it. */
+  began: number
+  isLast?: true
 }
 
 interface ScoringComponents
@@ -75,6 +89,9 @@ interface ScoringComponents
  * Has all sites score the same snapshot of the parameters on their own validation data, to find the run's best model.
  * One site proposes a candidate and the others answer, one candidate at a time. Training never waits for another site's
  * score.
+ *
+ * No peer holds a split model. There each host copies its own shards when the offer comes, and the sites then validate
+ * the model in training, which is at most a few steps further.
  */
 export class JointScoring {
   /** Whether a candidate was too large to send. */
@@ -93,6 +110,8 @@ export class JointScoring {
   #passed = 0
   /** The sites that did not score this site's last candidate. */
   #missed: readonly PeerId[] = []
+  /** The sites whose last model this one has scored. */
+  readonly #scoredLast = new WeakSet<object>()
 
   constructor(components: ScoringComponents, run: RunSpecification) {
     this.#c = components
@@ -112,8 +131,13 @@ export class JointScoring {
         receiveMessage(channel, offerSchema, inner),
       )
       const fits = offer.run === runId(this.#run) && offer.rollbacks === history.rollbacks
-      if (!fits || !this.#isFree || this.#budget.pauseMs > 0 || !this.#others(roster.sites).includes(channel.peer))
-        return
+      if (!fits || !this.#isFree || !scorersOf(this.#c, roster.sites).includes(channel.peer)) return
+      const site = roster.get(channel.peer)!
+      // Each site's last model is scored once, whatever the budget says.
+      if (this.#budget.pauseMs > 0) {
+        if (!offer.isLast || this.#scoredLast.has(site)) return
+        this.#scoredLast.add(site)
+      }
       await this.#withVector(values =>
         this.#whilePresent(channel.peer, inner => this.#answer(channel, offer, values, inner)),
       )
@@ -121,15 +145,45 @@ export class JointScoring {
   }
 
   /**
-   * Stops scoring after the last step, because the ending needs the trainer. A candidate that this site has already
-   * scored may still be decided.
+   * Called after the last step. A site that has to wait for others' late work offers its model, which that work may
+   * spoil, and goes on scoring theirs. The hosts of a split model always go on, since no candidate is complete without them.
    */
   onFinished(): void {
+    const { telemetry, common } = this.#c
+    // The sites of a secure run can score only a mean, for which a finished site has no partners.
+    if (!awaitsLateWork(this.#c) || common.isMasked) {
+      if (!this.#isSplit) this.onEnding()
+      return
+    }
+    this.#offerLast().catch((error: unknown) => {
+      if (!this.#trained.signal.aborted) warn(telemetry, 'evaluation-failed', error)
+    })
+  }
+
+  async #offerLast(): Promise<void> {
+    const { clock, transport } = this.#c
+    const { signal } = this.#trained
+    for (let offers = 0, counts = false; !counts && offers < LAST.offers; offers++) {
+      const rank = scorersOf(this.#c).filter(peer => peer < transport.id).length
+      // Sites that finish together would otherwise refuse each other every time.
+      if (offers > 0) await clock.sleep(LAST.againMs * (1 + rank), signal)
+      await this.#current
+      const others = scorersOf(this.#c)
+      if (!this.#isFree || others.length >= MOST_AUTHORS) continue
+      await this.#withVector(async values => {
+        const score = () => this.#score(values, true)
+        counts = await this.#offer(values, { others, began: clock.now(), isLast: true }, score)
+      })
+    }
+  }
+
+  /** Stops scoring, because the ending needs the trainer. A candidate that this site has already scored may still be decided. */
+  onEnding(): void {
     this.#trained.abort(OVER)
   }
 
   async stop(): Promise<void> {
-    this.onFinished()
+    this.onEnding()
     this.#stopped.abort(OVER)
     await this.#current
   }
@@ -139,27 +193,67 @@ export class JointScoring {
    * @returns the candidate's evaluation, if that also serves as the validation which is due
    */
   propose(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
-    const { trainer, transport, plan, telemetry, clock } = this.#c
+    const { trainer, transport, plan, roster, telemetry, clock } = this.#c
     if (!this.#isFree || !this.#budget.haveAllTime || plan.done >= 1) return undefined
-    const others = this.#others()
-    const { isOwn, copies } = this.#c.candidates.candidateSource(others.length)
+    const others = scorersOf(this.#c)
+    const copies = this.#isSplit ? 0 : this.#c.candidates.candidateSource(others.length).copies
     if (others.length >= MOST_AUTHORS || (copies > 0 && 4 * trainer.layout.length * copies > this.#budget.bytes)) {
       this.wasTooCostly = true
       return undefined
     }
-    if (this.#passed++ < TURNS * others.filter(peer => peer < transport.id).length) return undefined
+    const earlier = others.filter(peer => peer < transport.id && !roster.get(peer)?.hostsLaterShard)
+    if (this.#passed++ < TURNS * earlier.length) return undefined
     let validation: Promise<Evaluation | undefined> | undefined
     this.#withVector(async values => {
-      const began = clock.now()
-      if (!isOwn && !(await this.#prepare())) return
-      // A user's loop comes to rest only some steps later, and its validation must not wait for that.
-      if (isOwn && !trainer.paged) validation = trainer.score!(values, { captures: true }, signal)
-      const evaluation = isOwn ? await (validation ?? this.#score(values, true)) : undefined
-      if (!isOwn || Number.isFinite(evaluation?.loss)) await this.#lead(values, others, began, evaluation)
+      const score = (): Promise<Evaluation | undefined> => {
+        // A user's loop comes to rest only some steps later, and its validation must not wait for that.
+        if (trainer.paged) return this.#score(values, true)
+        validation = this.#isSplit ? trainer.evaluate!(signal) : trainer.score!(values, { captures: true }, signal)
+        return validation
+      }
+      await this.#offer(values, { others, began: clock.now() }, score)
     }).catch((error: unknown) => {
       if (!this.#trained.signal.aborted && !validation) warn(telemetry, 'evaluation-failed', error)
     })
     return validation
+  }
+
+  /**
+   * Copies a candidate into `parameters`, and has all sites score it.
+   * @param scoreOwn measures the trainer's parameters, and copies them too unless the model is split
+   * @returns whether the candidate has counted
+   */
+  async #offer(
+    parameters: LongVector,
+    proposal: Proposal,
+    scoreOwn: () => Promise<Evaluation | undefined>,
+  ): Promise<boolean> {
+    const { member, candidates, transport, clock } = this.#c
+    if (this.#isSplit) {
+      const { step } = member.progress
+      const model = sha256Of(`${transport.id} ${step} ${clock.date()}`)
+      // The offer leaves at once, so that the other hosts copy their shards before this site's next steps change them.
+      const scored = Promise.all([this.#copyShards(parameters), scoreOwn()]).then(([, evaluation]) => evaluation)
+      return await this.#lead({ parameters, model, step }, proposal, () => scored)
+    }
+    const { isOwn } = candidates.candidateSource(proposal.others.length)
+    if (!isOwn && !(await this.#prepare())) return false
+    const known = isOwn ? await scoreOwn() : undefined
+    if (isOwn && !Number.isFinite(known?.loss)) return false
+    const { step } = known ?? member.progress
+    const { version } = this.#c.history
+    const origin = known ? {} : await candidates.copyCandidate(parameters, {}, this.#stopped.signal)
+    const model = await hashLong(parameters, clock)
+    const score = async () => known ?? (await this.#score(parameters))
+    return await this.#lead({ parameters, model, step, version, origin }, proposal, score)
+  }
+
+  /** Copies this peer's shards of a split model. Under `sparse` those are the values that their hosts share. */
+  async #copyShards(into: LongVector): Promise<void> {
+    const { trainer, candidates } = this.#c
+    const { signal } = this.#stopped
+    if (candidates.candidateSource(0).isOwn) await trainer.snapshot(0, into as Float32Array<SharedArrayBuffer>, signal)
+    else await candidates.copyCandidate(into, {}, signal)
   }
 
   /** Makes all sites hold a recent model. Returns false if this site has replaced its model meanwhile. */
@@ -181,13 +275,8 @@ export class JointScoring {
     return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut && !this.#c.isBusy()
   }
 
-  /**
-   * Returns the other sites that are training this model. In a large swarm, only neighbours score a site's candidate.
-   */
-  #others(among = this.#c.roster.watched()): PeerId[] {
-    const { roster } = this.#c
-    const sites = this.#c.member.averages ? among : []
-    return sites.flatMap(site => (roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) ? site.peer : []))
+  get #isSplit(): boolean {
+    return this.#c.member.hosting.best !== undefined
   }
 
   /** Runs a task with a buffer for a candidate. No other candidate is accepted until the task ends. */
@@ -206,32 +295,35 @@ export class JointScoring {
 
   /**
    * Offers a candidate to the other sites, collects their scores, and tells them the result.
-   * @param known this site's evaluation, if the parameters have been copied and scored already
+   * @param score returns this site's evaluation
+   * @returns whether the candidate has counted
    */
   async #lead(
-    parameters: LongVector,
-    others: readonly PeerId[],
-    began: number,
-    known: Evaluation | undefined,
-  ): Promise<void> {
+    copy: Pick<Candidate, 'model' | 'step'> & {
+      parameters: LongVector
+      version?: ModelVersion
+      origin?: Origin | undefined
+    },
+    { others, began, isLast }: Proposal,
+    score: () => Promise<Evaluation | undefined>,
+  ): Promise<boolean> {
     const { member, history, clock } = this.#c
-    const { step } = known ?? member.progress
-    const { version } = history
-    const origin = known ? {} : await this.#c.candidates.copyCandidate(parameters, {}, this.#stopped.signal)
-    const model = await hashLong(parameters, clock)
-    const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin }
+    const { parameters, model, step, origin, version = history.version } = copy
+    const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin, ...(isLast && { isLast }) }
     const poll = this.#poll(others, offer, parameters)
     const giveUp = async (error: unknown): Promise<never> => {
       await poll.close({ pauseMs: 0 })
       throw error
     }
-    const evaluation = known ?? (await this.#score(parameters).catch(giveUp))
+    const evaluation = await score().catch(giveUp)
     const own = this.#ownScore(evaluation)
     const answers = await poll.answers(Math.ceil(PATIENCE.ms + PATIENCE.times * (clock.now() - began)))
     const missed = others.filter(peer => !answers.has(peer))
     // All sites should save the same best model, so a candidate that a site missed does not count. But a site that
     // never answers must not block the rest, so a second miss in a row is tolerated.
-    const counts = missed.every(peer => this.#missed.includes(peer)) && 2 * missed.length <= others.length
+    const isShared = missed.every(peer => this.#missed.includes(peer)) && 2 * missed.length <= others.length
+    const { best } = member.hosting
+    const counts = isShared && (!best || (own.length > 0 && best.isCoveredBy([...answers.keys()])))
     this.#missed = missed
     const theirs = [...answers].flatMap(([peer, { score }]) => (score ? { ...score, peer } : []))
     const pauseMs = Math.max(this.#budget.pauseMs, ...[...answers.values()].map(answer => answer.pauseMs))
@@ -239,10 +331,12 @@ export class JointScoring {
     await poll.close({ scores: counts ? [...(this.sharesScore ? own : []), ...theirs] : undefined, pauseMs })
     if (counts) await this.#c.onScored({ parameters, model, step, version, evaluation }, [...own, ...theirs])
     else this.#passed = 0
+    return counts
   }
 
   #poll(others: readonly PeerId[], offer: Offer, values: LongVector): ScorePoll {
-    const mostBytes = this.#budget.bytes / others.length
+    // A site that has finished has its link to spare.
+    const mostBytes = offer.isLast ? Infinity : this.#budget.bytes / others.length
     const affords = (bytes: number): boolean => {
       if (bytes <= mostBytes) this.#budget.spendBytes(bytes)
       else this.wasTooCostly = true
@@ -259,8 +353,7 @@ export class JointScoring {
     const { version } = history
     const { model } = offer
     this.#passed = 0
-    const origin = await this.#c.candidates.copyCandidate(values, offer, signal)
-    const holds = !origin ? 'nothing' : (await hashLong(values, clock)) === model ? 'all' : 'some'
+    const holds = await this.#copyOffered(values, offer, signal)
     // A secure run scores only the common mean: the loss of parameters that one member has chosen could tell that
     // member about this site's data.
     if (common.isMasked && holds !== 'all') return
@@ -277,8 +370,17 @@ export class JointScoring {
     if (theirs) await this.#c.onScored({ parameters: values, model, step, version, evaluation }, [...own, ...theirs])
   }
 
+  /** Copies what this peer has of another site's candidate, and returns how much that is. */
+  async #copyOffered(values: LongVector, offer: Offer, signal: AbortSignal): Promise<'all' | 'some' | 'nothing'> {
+    if (this.#isSplit) return await this.#copyShards(values).then(() => 'all' as const)
+    if (!(await this.#c.candidates.copyCandidate(values, offer, signal))) return 'nothing'
+    return (await hashLong(values, this.#c.clock)) === offer.model ? 'all' : 'some'
+  }
+
   async #score(values: LongVector, captures = false): Promise<Evaluation | undefined> {
-    const { trainer, checkpoints } = this.#c
+    const { trainer, checkpoints, member } = this.#c
+    if (this.#isSplit)
+      return member.hasText ? await this.#budget.spendTime(() => trainer.evaluate!(this.#trained.signal)) : undefined
     const init = { captures, whileHeld: await checkpoints.kept?.siteState?.prepareCandidate() }
     return await this.#budget.spendTime(() => trainer.score!(values, init, this.#trained.signal))
   }

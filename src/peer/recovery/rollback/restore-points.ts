@@ -1,27 +1,23 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
-import { MurmurError, messageOf } from '../../../core/errors.ts'
-import type { BestScore, RunReport, SiteScores } from '../../../core/events/run-report.ts'
+import type { BestScore, ReportedSite, RunReport, SiteScores } from '../../../core/events/run-report.ts'
 import { type StateEvent, warn } from '../../../core/events/telemetry.ts'
 import { alignStored } from '../../../core/model/aligned-layout.ts'
-import { abortable } from '../../../core/time/deadline.ts'
 import { hashLong, release } from '../../../core/vectors/long-vector.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
-import { bareState } from '../../../run/checkpoint/model-state.ts'
 import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
-import { bestModelText, isClearlyHigher, lossNoise } from '../../../run/records/best-scores.ts'
+import { START_CANDIDATE } from '../../../run/checkpoint/shard-claims.ts'
+import { bestModelText, clearlyLowerLoss, isWorthDelivering, lossNoise } from '../../../run/records/best-scores.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import { predictsTokens } from '../../../run/specification/sites.ts'
-import { isFirstOfItsModel } from '../../../run/specification/starts-over.ts'
 import type { Candidates } from '../../member/common-model.ts'
-import { isOfHosts, type SplitStart } from '../../member/hosting.ts'
+import type { SplitBest } from '../../member/hosting.ts'
 import type { ServiceStart, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
-import { withLastCheckpointDeadline } from '../../training/recording/last-checkpoint.ts'
 import type { MeasuringBudget } from '../../training/report/measuring-budget.ts'
 import type { Scorecard } from '../../training/report/scorecard.ts'
 import type { Recovery } from '../recovery.ts'
 import { BestModel, jointLoss, type SiteScore, type Standing, weightOf } from './best-model.ts'
+import { BestStore } from './best-store.ts'
 import type { Incidents } from './incidents.ts'
 import { type Candidate, JointScoring } from './joint-scoring.ts'
 import { StartingModel } from './starting-model.ts'
@@ -54,17 +50,15 @@ export class RestorePoints implements SiteService {
   readonly #c: RestorePointsComponents
   readonly #run: RunSpecification
   readonly #best: BestModel
+  readonly #store: BestStore
   readonly #scoring: JointScoring
   readonly #start: StartingModel
   /** The latest rollback order for which the site's local state has been set aside. */
   #reserved: { rollbacks: number; done?: Promise<void> }
   /** The number of restorations of the site's local state that are under way. */
   #restorations = 0
-  /** The best model that could not be written, until one that is about as good has been. */
-  #unsaved: { loss: number; error: unknown; retry: (() => Promise<void>) | undefined } | undefined
   #unwatch: (() => void) | undefined
   readonly #stopped = new AbortController()
-  #stopSignal: AbortSignal | undefined
 
   constructor(components: RestorePointsComponents, run: RunSpecification) {
     const { roster, pace, history } = components
@@ -73,11 +67,16 @@ export class RestorePoints implements SiteService {
     this.#reserved = { rollbacks: history.rollbacks }
     this.#best = new BestModel({
       self: components.transport.id,
+      isSplit: components.member.hosting.best !== undefined,
       isNeeded: peer => pace.sites !== 'replaceable' && !roster.get(peer)?.gone,
     })
+    this.#store = new BestStore(
+      { ...components, best: this.#best, sharesScore: () => this.#scoring.sharesScore, stopped: this.#stopped.signal },
+      run,
+    )
     this.#start = new StartingModel({
       ...components,
-      save: start => this.#saveInTime(start, START).catch(this.#onFailure),
+      save: start => this.#store.write(start, START).catch(this.#onFailure),
     })
     this.#scoring = new JointScoring(
       {
@@ -108,19 +107,10 @@ export class RestorePoints implements SiteService {
 
   async start({ signal, hasRolledBack }: ServiceStart): Promise<void> {
     if (hasRolledBack) this.onRollback()
-    const { checkpoints, transport, member, scorecard } = this.#c
-    const stored = await checkpoints.kept?.read('best').catch(this.#onDamage)
-    const best = stored && isOfHosts(stored, member) ? stored : undefined
-    const { validation: losses, scored } = best?.progress ?? {}
-    const { presumed = {}, isStart } = scored ?? {}
-    // A crash between the two files leaves the loss of an earlier best model, which is nearer than none.
-    const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
-    if (best && losses) this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed, isStart }
-    if (scorecard.best?.model !== scored?.model) scorecard.best = undefined
-    release(stored?.parameters)
-    this.#stopSignal = signal
+    const { transport } = this.#c
+    const hasBest = await this.#store.open(signal)
     signal.addEventListener('abort', () => void this.#scoring.stop())
-    if (this.#savesBest && !best) await this.#start.capture(signal).catch(this.#onFailure)
+    if (this.#savesBest && !hasBest) await this.#start.capture(signal).catch(this.#onFailure)
     if (this.#scoresCandidates) await this.#scoring.start()
     this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
     await this.#obey().catch(this.#onDamage)
@@ -146,7 +136,12 @@ export class RestorePoints implements SiteService {
   }
 
   onFinished(): void {
-    this.#scoring.onFinished()
+    if (this.#scoresCandidates) this.#scoring.onFinished()
+  }
+
+  /** Called when the site has stopped waiting for the others. */
+  onEnding(): void {
+    this.#scoring.onEnding()
   }
 
   /**
@@ -158,13 +153,11 @@ export class RestorePoints implements SiteService {
     const { scorecard, history, plan, member, transport } = this.#c
     const { best, latest } = scorecard
     if (!best || !this.#mayTell || !this.#savesBest || member.isLeftOut) return undefined
-    const { step, loss, accuracy, rollbacks } = best
-    const { isStart } = this.#best.current ?? {}
-    // Of a split model only the start is offered: no other earlier model has all its shards stored.
-    const { start } = member.hosting
-    const model = start ? isStart && start.model : best.model
-    if (!model) return undefined
-    const finalAccuracy = this.#accuracyOf(latest, isStart)
+    const { model, step, loss, accuracy, rollbacks } = best
+    const { isStart, candidate } = this.#best.current ?? {}
+    const split = member.hosting.best
+    if (split && !candidate) return undefined
+    const finalAccuracy = this.#store.accuracyOf(latest, isStart)
     // A best model from before a rollback is not offered, unless it was the target: the organizer may have gone back
     // because of what it had learned.
     const isAbandoned =
@@ -177,17 +170,33 @@ export class RestorePoints implements SiteService {
       ...(latest && { noise: lossNoise(latest) }),
       ...(isStart && { isStart }),
       weight: weightOf(this.#run, plan.examples),
-      isOffered: !isAbandoned,
+      // A split model is offered only when it has been put together.
+      isOffered: !isAbandoned && (!split || split.agreed?.model === model),
     }
   }
 
+  /**
+   * Measures a split run's best model, and saves this peer's share of it under the hash of the whole, which the report
+   * can then name.
+   * @param canMeasure see `TrialScore`
+   */
+  async onTrial(parameters: Float32Array, canMeasure: boolean, signal: AbortSignal): Promise<void> {
+    const { member, trainer, history, telemetry } = this.#c
+    const { candidate: name, ...agreed } = member.hosting.best!.agreed!
+    const measuring = canMeasure ? trainer.evaluate?.(signal) : undefined
+    const evaluation = await measuring?.catch((error: unknown) => {
+      signal.throwIfAborted()
+      return void warn(telemetry, 'evaluation-failed', error)
+    })
+    if (!this.#savesBest || (evaluation && !Number.isFinite(evaluation.loss))) return
+    const { losses = {}, presumed = {} } = this.#best.current ?? {}
+    const standing = name === START_CANDIDATE ? START : { losses, presumed }
+    const candidate = { ...agreed, parameters, name, version: history.version, evaluation }
+    await this.#store.keep(undefined, () => this.#store.write(candidate, standing), { canRetry: true })
+  }
+
   /** Saves the final model if it is the best. The sites that hold it have scored it for the report. */
-  async onFinal({ sites, bestModel }: RunReport, signal: AbortSignal): Promise<void> {
-    const { start } = this.#c.member.hosting
-    if (bestModel && start?.model === bestModel && this.#c.scorecard.best?.model !== bestModel) {
-      await this.#keep([], () => this.#saveSplitStart(start, signal), { canRetry: true })
-      if (this.#c.scorecard.best?.model !== bestModel) return
-    }
+  async onFinal({ sites, bestModel }: RunReport): Promise<void> {
     const { best } = this.#c.scorecard
     if (best && best.model === bestModel) return this.#adviseBest(best.step, true, this.#best.current?.isStart)
     if (!this.#savesBest || this.#c.member.isLeftOut) return
@@ -198,22 +207,51 @@ export class RestorePoints implements SiteService {
         ? []
         : { peer: id, loss, weight, before: this.#lossBefore({ before, curve }) }
     })
+    const split = this.#c.member.hosting.best
+    if (split) return await this.#onSplitFinal(split, sites, scores)
     if ((this.#best.current?.isStart ?? !this.#best.current) && this.#scoring.wasTooCostly)
       this.advice.detail =
         'no best model was kept before the final one: sending one to all sites would have slowed the run'
     const standing = this.#best.judge(scores, { isFinal: true })
-    if (standing) await this.#keep(scores, () => this.#saveFinal(standing), { canRetry: true })
+    if (standing) await this.#keepFinal(scores, standing)
     const { current } = this.#best
     if (!current?.isStart) {
       const step = this.#best.stepIfBetter(scores)
       if (step !== undefined) this.#adviseBest(step, false)
-    } else if (!standing && scores.length > 0 && !this.#hasGainedAccuracy && (!start || start.model))
-      this.#adviseBest(current.step, false, true)
+    } else if (!standing && scores.length > 0 && !this.#hasGainedAccuracy) this.#adviseBest(current.step, false, true)
+  }
+
+  /**
+   * Settles best/ of a split run that delivers its final model. That model replaces a candidate which is not clearly
+   * better, since the other hosts' shards of a candidate would have to be collected too.
+   */
+  async #onSplitFinal(
+    { agreed, lacking }: SplitBest,
+    sites: readonly ReportedSite[],
+    scores: SiteScore[],
+  ): Promise<void> {
+    const { scorecard, member } = this.#c
+    const better = clearlyLowerLoss(sites)
+    if (!better) {
+      // A finished site that is started again without the other hosts has measured nothing.
+      if (scores.length === 0 || (member.hasText && !scorecard.latest)) return
+      const losses = Object.fromEntries(scores.map(({ peer, loss }) => [peer, loss]))
+      await this.#keepFinal(scores, { losses, presumed: {} })
+    } else if (agreed && scorecard.best?.model === agreed.model) {
+      this.#adviseBest(agreed.step, false, this.#best.current?.isStart)
+    } else if (member.hasText && isWorthDelivering(sites)) {
+      const cause =
+        lacking.length > 0 ? `no host that is left has its ${lacking.join(', ')}` : 'it could not be collected'
+      await this.#store.lose(
+        better.loss,
+        `${cause}. To use it, open best/ with --from and the other hosts' run directories`,
+      )
+    }
   }
 
   get #hasGainedAccuracy(): boolean {
     const { best, latest } = this.#c.scorecard
-    return (this.#accuracyOf(latest, true) ?? -Infinity) > (best?.accuracy ?? Infinity)
+    return (this.#store.accuracyOf(latest, true) ?? -Infinity) > (best?.accuracy ?? Infinity)
   }
 
   #adviseBest(step: number, isUsed: boolean, isStart?: true): void {
@@ -227,18 +265,6 @@ export class RestorePoints implements SiteService {
    */
   #lossBefore({ before, curve }: Pick<SiteScores, 'before' | 'curve'>): number | undefined {
     return (this.#best.current?.isStart && curve[0]?.[1]) ?? before?.loss
-  }
-
-  /**
-   * Returns the accuracy, if it is meaningful. Guessing the next token of free text says little, so only the accuracy
-   * of classes and short answers counts. Against a first run's starting model any accuracy does: random weights may have
-   * a lower loss than a model that overfits, and are of no use.
-   */
-  #accuracyOf(evaluation: Evaluation | undefined, isStart = false): number | undefined {
-    const { scoresAnswers, hasLongAnswers } = this.#c.trainer.description
-    const counts =
-      (isStart && isFirstOfItsModel(this.#run)) || (scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run))
-    return counts && Number.isFinite(evaluation?.metrics.accuracy) ? evaluation?.metrics.accuracy : undefined
   }
 
   /** Sets aside the site's local state that belongs to the rollback's model, before later writes replace it. */
@@ -274,7 +300,8 @@ export class RestorePoints implements SiteService {
   }
 
   get #scoresCandidates(): boolean {
-    return this.#savesBest && this.#c.trainer.score !== undefined && !this.#c.member.hosting.start
+    const { trainer, member } = this.#c
+    return this.#savesBest && (member.hosting.best ? trainer.evaluate : trainer.score) !== undefined
   }
 
   readonly #onDamage = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-damaged', error)
@@ -286,34 +313,17 @@ export class RestorePoints implements SiteService {
     if (candidate.version.rollbacks !== this.#c.history.rollbacks) return
     this.#c.incidents.onScored(scores)
     const standing = this.#best.judge(scores)
-    if (standing) await this.#keep(scores, () => this.#saveInTime(candidate, standing))
+    const name = this.#c.member.hosting.best && candidate.model
+    if (standing) await this.#store.keep(jointLoss(scores), () => this.#store.write({ ...candidate, name }, standing))
   }
 
-  /** Saves a better model. A failure is only a warning until the run ends, since a later write may make up for it. */
-  async #keep(scores: readonly SiteScore[], save: () => Promise<void>, { canRetry = false } = {}): Promise<void> {
-    const loss = jointLoss(scores)
-    const makesUp = !this.#unsaved || !isClearlyHigher(loss, this.#unsaved.loss)
-    try {
-      await save()
-      if (makesUp) this.#unsaved = undefined
-    } catch (error) {
-      this.#onFailure(error)
-      if (makesUp) this.#unsaved = { loss, error, retry: canRetry ? save : undefined }
-    }
+  /** See `BestStore.requireSaved`. */
+  requireSaved(): Promise<void> {
+    return this.#store.requireSaved()
   }
 
-  /**
-   * Fails a finished run whose best/ holds a worse model than it should. Call it after the last checkpoint, which waits
-   * for disk space, so that the final model can be written again.
-   * @throws MurmurError `STORAGE_FAILED`
-   */
-  async requireSaved(): Promise<void> {
-    if (!this.#unsaved) return
-    const { error, retry = () => Promise.reject(error) } = this.#unsaved
-    await retry().catch((cause: unknown) => {
-      const message = `The final model is saved, but the best one could not be written, so best/ lacks it: ${messageOf(cause)}`
-      throw new MurmurError({ code: 'STORAGE_FAILED', message, cause })
-    })
+  async #keepFinal(scores: readonly SiteScore[], standing: Standing): Promise<void> {
+    await this.#store.keep(jointLoss(scores), () => this.#saveFinal(standing), { canRetry: true })
   }
 
   async #saveFinal(standing: Standing): Promise<void> {
@@ -324,70 +334,10 @@ export class RestorePoints implements SiteService {
       const { version } = history
       const evaluation = this.#c.scorecard.latest
       const shards = outcome.result?.shards
-      await this.#saveInTime({ parameters, model, shards, step, version, evaluation, isFinal: true }, standing)
+      await this.#store.write({ parameters, model, shards, step, version, evaluation, isFinal: true }, standing)
     } finally {
       release(parameters)
     }
-  }
-
-  /** Saves this peer's share of a split run's starting model under the hash of the whole, which the report names. */
-  async #saveSplitStart(start: SplitStart, signal: AbortSignal): Promise<void> {
-    const { history, firstStep } = this.#c
-    const parameters = this.#savesBest && (await start.ownValues(signal))
-    const step = this.#best.current?.step ?? firstStep
-    const { model, shards } = start
-    if (parameters && model)
-      await this.#saveInTime({ parameters, model, shards, step, version: history.version }, START)
-  }
-
-  /**
-   * Saves a candidate as the best model. Training does not wait for that, but a peer that stops does, so from then on a
-   * disk that hangs gets a deadline.
-   */
-  async #saveInTime(candidate: Candidate, standing: Standing): Promise<void> {
-    const saving = this.#save(candidate, standing)
-    await abortable(saving, this.#stopped.signal).catch(() =>
-      withLastCheckpointDeadline(this.#c, { isFinal: !this.#stopSignal?.aborted }, () => saving),
-    )
-  }
-
-  async #save(
-    { parameters, model, shards, step, version, evaluation, isFinal }: Candidate,
-    { losses, presumed, isStart }: Standing,
-  ): Promise<void> {
-    const { checkpoints, member, transport, scorecard, outcome } = this.#c
-    const { sharesScore } = this.#scoring
-    // People pass this file on, so a loss that the site withholds is left out, and stored in the scorecard instead.
-    const shared = (all: Standing['losses']): Standing['losses'] =>
-      Object.fromEntries(Object.entries(all).filter(([peer]) => sharesScore || peer !== transport.id))
-    const best = {
-      ...bareState(step),
-      parameters,
-      tokens: member.progress.tokens,
-      othersTokens: member.others.counts(),
-      hosts: member.hosts,
-      progress: {
-        sites: [],
-        modelVersion: version,
-        validation: shared(losses),
-        scored: { model, presumed: shared(presumed), ...(isStart && { isStart }) },
-        ...(shards && outcome.result && { result: { ...outcome.result, model, shards } }),
-      },
-    }
-    await checkpoints.kept?.writeBest(best, isFinal)
-    this.#best.current = { step, losses, presumed, isStart }
-    // A split run's starting model is saved a second time, and keeps its scores.
-    const known = isStart && shards ? scorecard.best : undefined
-    const loss = (isStart ? (evaluation ?? known)?.loss : losses[transport.id]) ?? null
-    scorecard.best = {
-      model,
-      step,
-      loss,
-      accuracy: known?.accuracy ?? this.#accuracyOf(evaluation, isStart),
-      rollbacks: version.rollbacks,
-    }
-    if (!sharesScore) scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
-    await scorecard.save()
   }
 
   /**

@@ -53,7 +53,7 @@ export class StartingModel {
 
   /** Others need this peer's share of a split model, whether or not it has a score of its own. */
   get #isSplit(): boolean {
-    return this.#c.member.hosting.start !== undefined
+    return this.#c.member.hosting.best !== undefined
   }
 
   get #isUntrained(): boolean {

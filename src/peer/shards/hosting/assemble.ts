@@ -7,7 +7,7 @@ import { expertLayout, isExpert } from '../../../core/model/shard-layout.ts'
 import { Semaphore } from '../../../core/time/semaphore.ts'
 import { hashLong } from '../../../core/vectors/long-vector.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import type { FinalShard } from '../../../run/checkpoint/shard-claims.ts'
+import type { BestShard, FinalShard } from '../../../run/checkpoint/shard-claims.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
@@ -17,7 +17,7 @@ import { oversizedExperts } from '../../transfer/expert-size.ts'
 import { fetchShardVector } from '../../transfer/fetch-shard-vector.ts'
 import type { ShardVersions } from './shard-versions.ts'
 
-const TRUNK = 'trunk'
+export const TRUNK = 'trunk'
 
 /**
  * The milliseconds between two questions to a host that has not finished, the streams that are open at once, and the
@@ -32,8 +32,8 @@ interface AssembleComponents
   /** A mixture has `mixture`, and every other split model `parts`. */
   parts?: ShardVersions
   mixture?: { madeAt(expert: string): number | undefined }
-  /** The hashes that this peer's shards began the run with, by name. @default none is known */
-  starts?: ReadonlyMap<string, string>
+  /** This peer's shards in best/, by name. @default it has none */
+  best?: ReadonlyMap<string, BestShard>
 }
 
 type Offer = FinalShard & { peer: PeerId; trunk: string | undefined }
@@ -74,7 +74,7 @@ export function ownRanges({ trainer: { layout }, member }: Pick<AssembleComponen
 }
 
 async function ownShards(components: AssembleComponents): Promise<FinalShard[]> {
-  const { trainer, member, parts, mixture, starts, clock } = components
+  const { trainer, member, parts, mixture, best, clock } = components
   const {
     hosts,
     progress: { step },
@@ -89,7 +89,7 @@ async function ownShards(components: AssembleComponents): Promise<FinalShard[]> 
       steps: step,
       ...parts?.own(name),
       ...copy,
-      ...(starts?.has(name) && { start: starts.get(name) }),
+      ...(best?.has(name) && { best: best.get(name) }),
       hash: await hashLong(parameters, clock, range),
     })
   }
@@ -97,8 +97,26 @@ async function ownShards(components: AssembleComponents): Promise<FinalShard[]> 
 }
 
 async function askHosts(
-  { member, roster, reports, clock }: AssembleComponents,
+  components: AssembleComponents,
   names: readonly string[],
+  waitMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const { member, roster } = components
+  const present = roster.sites.filter(site => roster.isPresent(site)).sort((a, b) => (a.peer < b.peer ? -1 : 1))
+  const hosts = names.flatMap(name =>
+    present.filter(({ status }) => status!.shards.includes(name)).slice(0, ASKING.hosts),
+  )
+  // Lingering has waited for those that still train.
+  const isDone = (site: Site): boolean => toldBy(site).length > 0 || (member.averages && !site.hasFinished)
+  await askUntil(components, [...new Set(hosts)], isDone, waitMs, signal)
+}
+
+/** Swaps reports with each of these peers until it is done or gone. One swap always comes first, which tells it this peer's news. */
+export async function askUntil(
+  { roster, reports, clock }: Pick<AssembleComponents, 'roster' | 'reports' | 'clock'>,
+  sites: readonly Site[],
+  isDone: (site: Site) => boolean,
   waitMs: number,
   signal: AbortSignal,
 ): Promise<void> {
@@ -107,16 +125,11 @@ async function askHosts(
   const ask = async (site: Site): Promise<void> => {
     while (roster.isPresent(site) && clock.now() < end) {
       await streams.run(() => reports.exchangeReports(site.peer, signal), signal)
-      // Lingering has waited for those that still train.
-      if (toldBy(site).length > 0 || (member.averages && !site.hasFinished)) return
+      if (isDone(site)) return
       await clock.sleep(ASKING.everyMs, signal)
     }
   }
-  const present = roster.sites.filter(site => roster.isPresent(site)).sort((a, b) => (a.peer < b.peer ? -1 : 1))
-  const hosts = names.flatMap(name =>
-    present.filter(({ status }) => status!.shards.includes(name)).slice(0, ASKING.hosts),
-  )
-  await Promise.all(Array.from(new Set(hosts), ask))
+  await Promise.all(sites.map(ask))
 }
 
 /** The final shards that a site has reported. */

@@ -1,6 +1,6 @@
 import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
 import type { ParameterLayout } from '../../../core/model/layout.ts'
-import { layoutAtStart } from '../../../core/model/shard-layout.ts'
+import { layoutAtBest } from '../../../core/model/shard-layout.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import { Semaphore } from '../../../core/time/semaphore.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
@@ -24,8 +24,8 @@ interface KeepingComponents {
   membership: Pick<Membership, 'hosts'>
   parts: ShardVersions
   copies?: CopyStore | undefined
-  /** Reads the values that a hosted shard began the run with. @default they are not sent */
-  start?: Pick<CopyStore, 'read'>
+  /** Reads a hosted shard's values in the best model. @default they are not sent */
+  best?: Pick<CopyStore, 'read'> & Pick<ShardVersions, 'layouts'>
   run: string
   /** The layout of this peer's own parameter vector. */
   layout: ParameterLayout
@@ -74,31 +74,32 @@ export class KeptShards {
     return copy !== undefined && membership.hosts(name).length === 0 && standsIn(copy, parts.known(name))
   }
 
-  /** Returns what another peer asks for: a copy for which `isNeeded` holds, or the starting values of a hosted shard. */
+  /** Returns what another peer asks for: a copy for which `isNeeded` holds, or the best values of a hosted shard. */
   async find(asked: readonly { name: string; layout: string }[]): Promise<KeptShard | undefined> {
-    const { parts, start } = this.#c
+    const { parts, best } = this.#c
     const isAsked = (layout: ParameterLayout): boolean =>
       layout.shards.some(shard =>
         asked.some(each => each.name === shard.name && each.layout === shardDigest(layout, shard)),
       )
-    for (const [name, layout] of parts.layouts) {
+    for (const [name, layout] of parts.layouts)
       if (isAsked(layout) && this.isNeeded(name)) return await this.#turns.run(() => this.#load(name, layout, this))
-      const first = layoutAtStart(layout)
-      if (start && isAsked(first)) return await this.#turns.run(() => this.#load(name, first, start))
+    for (const [name, own] of best?.layouts ?? []) {
+      const layout = layoutAtBest(own)
+      if (isAsked(layout)) return await this.#turns.run(() => this.#load(name, layout, best!))
     }
     return undefined
   }
 
   async #load(name: string, layout: ParameterLayout, from: Pick<CopyStore, 'read'>): Promise<KeptShard | undefined> {
-    const key = layout.shards[0]!.name
-    const loaded = this.#loaded.get(key)?.deref()
+    // Only copies are cached, since the values in best/ change without this class's knowledge.
+    const loaded = from === this ? this.#loaded.get(name)?.deref() : undefined
     if (loaded) return loaded
     const copy = await from.read(name)
     if (!copy) return undefined
     const { parameters: values, steps: step } = copy
     const shards = await describeShards({ values, layout, clock: this.#c.clock })
     const part: KeptShard = { values, layout, manifest: shards && { type: 'manifest', step, tokens: 0, shards } }
-    this.#loaded.set(key, new WeakRef(part))
+    if (from === this) this.#loaded.set(name, new WeakRef(part))
     return part
   }
 

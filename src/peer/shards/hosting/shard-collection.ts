@@ -4,7 +4,7 @@ import type { ShardResult } from '../../../core/events/run-report.ts'
 import { warn } from '../../../core/events/telemetry.ts'
 import { declareProtocol } from '../../../core/mesh/protocols.ts'
 import type { ParameterLayout } from '../../../core/model/layout.ts'
-import { atStart, layoutAtStart } from '../../../core/model/shard-layout.ts'
+import { atBest, layoutAtBest } from '../../../core/model/shard-layout.ts'
 import { withDeadline } from '../../../core/time/deadline.ts'
 import { progressClock } from '../../../core/time/progress-clock.ts'
 import { Semaphore } from '../../../core/time/semaphore.ts'
@@ -23,7 +23,7 @@ const answerSchema = z.object({ wanted: z.boolean() })
 
 /**
  * A host that has finished offers its stage, slice or expert. A peer that wants it says so, fetches it as a joiner
- * would, and then lets the host go. If the run may deliver its starting model, an offer of those values comes first.
+ * would, and then lets the host go. If the run has a better model than the final one, an offer of those values comes first.
  */
 const PROTOCOL = declareProtocol({
   id: '/murmuration/collect/1.0.0',
@@ -90,9 +90,9 @@ export class ShardCollection {
   /**
    * Offers this peer's shards, and waits for those that it collects. Call it when its parameters are final. Rejects
    * with the signal's reason.
-   * @param offersStart whether to offer the values that they began the run with, too
+   * @param offersBest whether to offer their values in the best model, too
    */
-  async finish({ offersStart }: { offersStart: boolean }, signal: AbortSignal): Promise<void> {
+  async finish({ offersBest }: { offersBest: boolean }, signal: AbortSignal): Promise<void> {
     if (this.#shards.size === 0) return
     const { clock, telemetry } = this.#c
     const { membership, hosts } = this.#member
@@ -101,7 +101,7 @@ export class ShardCollection {
     for (const part of hosts.filter(name => this.#shards.has(name))) {
       const others = membership.peers().filter(({ shards }) => !shards.includes(part))
       // A failed offer is ignored here, because the collector warns of what it lacks.
-      for (const offered of offersStart ? [atStart(part), part] : [part])
+      for (const offered of offersBest ? [atBest(part), part] : [part])
         await Promise.allSettled(others.map(({ peer }) => this.#offer(peer, offered, signal)))
     }
     const isDue = (part: string) =>
@@ -131,7 +131,7 @@ export class ShardCollection {
     const { part: offered } = await inTime(this.#c.clock, PROTOCOL, peer, signal, inner =>
       receiveMessage(channel, offerSchema, inner),
     )
-    const part = this.#shards.keys().find(name => atStart(name) === offered) ?? offered
+    const part = this.#shards.keys().find(name => atBest(name) === offered) ?? offered
     const tried = this.#tried.get(offered) ?? new Set()
     const isHost = this.#member.membership.get(peer)?.shards.includes(part) === true
     const wanted = isHost && this.#isChosen(part, peer) && this.#wanted.has(part) && !tried.has(peer)
@@ -139,22 +139,22 @@ export class ShardCollection {
     if (!wanted) return
     this.#tried.set(offered, tried.add(peer))
     await this.#turns
-      .run(() => this.#collect(part, peer, { isStart: part !== offered }, signal), signal)
+      .run(() => this.#collect(part, peer, { isBest: part !== offered }, signal), signal)
       .catch(error => warn(this.#c.telemetry, 'collect-failed', `Could not collect ${offered}: ${messageOf(error)}`))
     await sendMessage(channel, { wanted: false }, signal)
   }
 
-  async #collect(name: string, host: PeerId, { isStart }: { isStart: boolean }, signal: AbortSignal): Promise<void> {
+  async #collect(name: string, host: PeerId, { isBest }: { isBest: boolean }, signal: AbortSignal): Promise<void> {
     if (!this.#wanted.has(name)) return
     const { transport, clock, storePart } = this.#c
     const run = runId(this.#init.specification)
     const isLast = this.#chosen.has(name) || this.#member.membership.training(name).every(peer => peer === host)
     const layout = this.#shards.get(name)!
-    const asked = isStart ? layoutAtStart(layout) : layout
-    this.#say(`collecting ${isStart ? atStart(name) : name} from ${this.#member.nameOf(host)}`)
+    const asked = isBest ? layoutAtBest(layout) : layout
+    this.#say(`collecting ${isBest ? atBest(name) : name} from ${this.#member.nameOf(host)}`)
     const { parameters, steps: step } = await fetchShardVector({ transport, clock, run }, asked, [host], signal)
-    await storePart?.({ name, layout, parameters, step, isStart })
-    if (isLast && !isStart) this.#wanted.delete(name)
+    await storePart?.({ name, layout, parameters, step, isBest })
+    if (isLast && !isBest) this.#wanted.delete(name)
   }
 
   #isChosen(part: string, peer: PeerId): boolean {

@@ -9,18 +9,18 @@ import type { SwarmMember, SwarmMemberInit } from '../../member/swarm-member.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 import { handOver } from '../../transfer/hand-over.ts'
 import { assemble } from './assemble.ts'
+import { type BestComponents, BestShards } from './best-shards.ts'
 import { CopySender } from './copy-sender.ts'
 import { KeptShards } from './kept-shards.ts'
 import { type CollectionComponents, ShardCollection } from './shard-collection.ts'
 import { type Arrival, type RecoveryComponents, ShardRecovery } from './shard-recovery.ts'
 import { ShardVersions } from './shard-versions.ts'
 import { ShardWatch } from './shard-watch.ts'
-import { type StartingComponents, StartingShards } from './starting-shards.ts'
 
 export interface HostingComponents
   extends CollectionComponents,
     Pick<RecoveryComponents, 'member' | 'setAside'>,
-    Pick<StartingComponents, 'checkpoints'>,
+    Pick<BestComponents, 'checkpoints'>,
     Pick<
       RunProgress,
       'plan' | 'pace' | 'roster' | 'reports' | 'pacer' | 'waiting' | 'ownReport' | 'outcome' | 'onLagging' | 'common'
@@ -42,7 +42,7 @@ export interface HostingInit extends SwarmMemberInit, FinishInit, Pick<Arrival, 
 export abstract class SplitModel extends WholeModel {
   readonly versions: ShardVersions
   readonly kept: KeptShards
-  readonly start: StartingShards
+  readonly best: BestShards
   protected readonly c: HostingComponents &
     RecoveryComponents &
     Pick<SwarmMember, 'membership' | 'reputation' | 'layout' | 'nameOf'>
@@ -72,8 +72,8 @@ export abstract class SplitModel extends WholeModel {
     )
     this.c = { ...shared, parts: this.versions }
     this.init = init
-    this.start = new StartingShards(this.c)
-    this.kept = new KeptShards({ ...this.c, start: this.start })
+    this.best = new BestShards(this.c)
+    this.kept = new KeptShards({ ...this.c, best: this.best })
     this.shardWatch = new ShardWatch(this.c)
     this.#recovery = new ShardRecovery(this.c, this.shardWatch, init)
     this.#collection = new ShardCollection(this.c, member, { ...init, layouts: this.versions.layouts })
@@ -138,17 +138,15 @@ export abstract class SplitModel extends WholeModel {
   }
 
   override async assemble(waitMs: number, signal: AbortSignal): Promise<ShardResult[]> {
-    const starts = await this.start.ownHashes()
-    const shards = await assemble({ ...this.c, starts }, { ...this.init, waitMs }, signal)
-    this.start.settle(shards, starts)
+    const best = await this.best.ownShards()
+    const shards = await assemble({ ...this.c, best }, { ...this.init, waitMs }, signal)
+    await this.best.settle(shards)
     this.#collection.expect(shards)
     return shards
   }
 
   override async finish(signal: AbortSignal): Promise<void> {
-    // best/ still holds the starting model only if the final one has not proved better.
-    const offersStart = this.start.shards !== undefined && (await this.start.ownHashes()).size > 0
-    await this.#collection.finish({ offersStart }, signal)
+    await this.#collection.finish({ offersBest: await this.best.isStored() }, signal)
   }
 
   override async handOver(): Promise<void> {

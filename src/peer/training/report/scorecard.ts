@@ -58,6 +58,8 @@ export class Scorecard implements SiteService {
   bestLoss: Baseline['bestLoss']
   /** Which model is saved in best/, and this site's scores for it. */
   best: Baseline['kept']
+  /** Set while best/ lacks a better model than it holds. */
+  unsaved: Baseline['unsaved']
   /** The last validation, unless it failed. */
   latest: Evaluation | undefined
   readonly #c: ScorecardComponents &
@@ -100,6 +102,7 @@ export class Scorecard implements SiteService {
     this.#notePrivacy()
     this.bestLoss = saved?.bestLoss
     this.best = saved?.kept
+    this.unsaved = resumed?.unsaved
     ownReport.tell({ start: resumed?.start })
   }
 
@@ -215,6 +218,7 @@ export class Scorecard implements SiteService {
       start: this.#c.ownReport.told.start,
       bestLoss: this.bestLoss,
       kept: this.best,
+      unsaved: this.unsaved,
       systemMessage: this.#c.trainer.systemMessage,
       promptTraits: this.#c.trainer.promptTraits,
     })
