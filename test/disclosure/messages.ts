@@ -116,7 +116,7 @@ export const FIELDS: Record<string, Classified> = {
   'network/libp2p/tls-listener': { protocol: 'identity key' },
   'network/membership/status': {
     protocol: `version sequence startedAt state shards step addresses name region exchanges id partner shard calls
-      ok failed intervalMs quorum suspect suspect.peer suspect.sequence path account`,
+      ok failed intervalMs quorum suspect suspect.peer suspect.sequence path account isVolunteer`,
     amount: 'tokens',
     training: 'loss',
     timing: 'staleness tokensPerSecond backend ago ms bytesSent bytesReceived',
@@ -146,7 +146,11 @@ export const FIELDS: Record<string, Classified> = {
       'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features tokens chatTemplate unsaved.shape baseSettings',
     buffers: 'constants fixed.sample fixed.data settings unsaved unsaved.sample',
   },
-  'run/checkpoint/shard-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash start' },
+  'run/checkpoint/shard-claims': {
+    protocol: 'version steps name orders host held isCopy candidate step trial',
+    model: 'hash',
+    candidates: 'best',
+  },
   'peer/shards/hosting/shard-collection': { protocol: 'wanted part' },
   'peer/shards/placement/assign-experts': { protocol: 'experts expert among' },
   'peer/transfer/file-protocol': { protocol: 'bytes' },
@@ -201,7 +205,7 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'type',
   },
   'peer/recovery/rollback/candidate-protocol': {
-    protocol: 'run rollbacks logs generation scores scores.peer',
+    protocol: 'run rollbacks isLast logs generation scores scores.peer',
     model: 'model holds',
     timing: 'pauseMs',
     amount: 'weight',

@@ -25,6 +25,7 @@ export type Statement = Pick<
   | 'account'
   | 'backend'
   | 'region'
+  | 'isVolunteer'
   | 'quorum'
 >
 

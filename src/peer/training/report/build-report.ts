@@ -45,7 +45,10 @@ export function buildReport(
     : { stoppedAt: stoppedAt ?? null }
   // A site that has dropped out of the run cannot deliver its model, and has no say in the choice.
   const holders = new Set([self, ...result.sharedWith.map(({ peer }) => peer)])
-  const bestModel = agreedBest(sites.filter(({ id, missing }) => holders.has(id) || !missing))
+  // Nor has a volunteer, whose page stores no model.
+  const bestModel = agreedBest(
+    sites.filter(({ id, missing }) => (holders.has(id) || !missing) && !roster.get(id)?.status?.isVolunteer),
+  )
   const report = mergeReports(earlier, { model: result.model, bestModel, ...stop, sites, shards: result.shards }, self)
   if (report.bestModel || clearlyLowerLoss(report.sites)) return report
   return { ...report, sites: report.sites.map(({ best: _, ...site }) => site) }
