@@ -1,3 +1,4 @@
+import type { Telemetry } from '../../core/events/telemetry.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { abortable } from '../../core/time/deadline.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -6,6 +7,7 @@ import type { AveragingSite } from '../member/hosted-averaging.ts'
 import { rulesOf } from '../member/rules.ts'
 import type { SwarmMember } from '../member/swarm-member.ts'
 import type { SitePlan } from '../sites/site-plan.ts'
+import { PaceNotice, type PaceNoticeInit } from './pace-notice.ts'
 import type { WaitTimes } from './wait-times.ts'
 
 /** The share of the run after which a paced site waits for an exchange, if it has had none. */
@@ -19,6 +21,7 @@ const COSTLY_MS = 100
 
 interface MixingComponents {
   clock: Clock
+  telemetry: Telemetry
   member: SwarmMember
   common: CommonModel
   plan: SitePlan
@@ -37,22 +40,29 @@ export class Mixing {
   /** Whether averaging follows its automatic period. It is false where the user has set a period or a budget. */
   readonly #isAutomatic: boolean
   readonly #mixesShards: boolean
+  readonly #notice: PaceNotice
   /** During a wait: the exchanges that each shard still needs. */
   #awaited: { due: Map<string, number>; resolve(): void } | undefined
   #mixed = { done: 0, exchanges: 0 }
 
-  constructor(components: MixingComponents, { averaging }: RunSpecification) {
+  constructor(components: MixingComponents, init: PaceNoticeInit & { specification: RunSpecification }) {
+    const { averaging } = init.specification
     this.#c = components
+    this.#notice = new PaceNotice(components, init)
     this.#mixesShards = rulesOf({ averaging }).mixesShards
     this.#isAutomatic =
       'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
   }
 
-  /** Waits for averaging if that is overdue. Call it between two steps. */
+  /**
+   * Waits for averaging if that is overdue. Call it between two steps.
+   * @throws MurmurError `ANSWER_NEEDED`: see `PaceNotice`
+   */
   async awaitIfOverdue(signal: AbortSignal): Promise<void> {
     const { member, plan, common } = this.#c
     if (!this.#isAutomatic) return
     if (common.overdue) {
+      this.#notice.beforeStep(common.pacing)
       const overdue = common.overdue(UNMIXED * plan.stepsPerRun, signal)
       return overdue && (await this.#waitFor(overdue, signal))
     }

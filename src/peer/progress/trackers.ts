@@ -166,7 +166,7 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
       isInAveragingRounds: ({ peer }) => !common.sharesSteps || membership.hosts(member.hosts[0]!).includes(peer),
     },
   )
-  const mixing = new Mixing({ ...components, member, plan, waits, onChange }, run)
+  const mixing = new Mixing({ ...components, member, plan, waits, onChange }, init)
   const policy = PACE_POLICIES[pace.mode]({ plan, roster, member, common, pacer, mixing })
   membership.watch(({ change, peer }) => change === 'joined' || roster.onAbsent(peer))
   membership.watch(() => following.update())
