@@ -13,8 +13,9 @@ export const USUAL_PERIOD = 10
 /**
  * The work that a site does even if its processor is busy. An update may always have this many `entries`. A short run,
  * which needs a shorter period, may also go through this many `values` and send this many `messages` in a step.
+ * Those let ten sites publish a small adapter after every step, as many sites suffer most from late changes.
  */
-const BASIC = { entries: 2 ** 19, values: 2 ** 22, messages: 8 }
+const BASIC = { entries: 2 ** 19, values: 2 ** 22, messages: 64 }
 
 /**
  * The limits on work beyond `BASIC`: the share of the process's processor time and the share of one thread that this
