@@ -28,8 +28,9 @@ from virtual_swarm import VirtualSwarm
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 BUILT_IN = "built-in-odd"
+TEN_SITES = "built-in-ten"
 # Each row of the built-in trainer has its last arguments of virtual-peers.ts.
-BUILT_IN_ROWS = {BUILT_IN: [], "built-in-stages": ["stages"], "built-in-outage": ["outage"]}
+BUILT_IN_ROWS = {BUILT_IN: [], "built-in-stages": ["stages"], "built-in-outage": ["outage"], TEN_SITES: ["ten"]}
 MAIN_JOBS = [*BUILT_IN_ROWS, "encoder-odd", "encoder-full", "gpt-fast"]
 RATIOS = [0.05, 17.0]
 
@@ -50,7 +51,7 @@ class Arms:
         key: dict[str, object] = {"row": name, "arm": arm, "seed": seed, "rate": None}
         if not arm.startswith(("alone", "pooled")):
             key["label"] = self._label
-        elif name in BUILT_IN_ROWS:
+        elif name in BUILT_IN_ROWS and name != TEN_SITES:
             # Without a swarm, these rows do not differ.
             name = key["row"] = BUILT_IN
         if name in BUILT_IN_ROWS:
@@ -135,7 +136,7 @@ def main() -> None:
         arms = Arms(options, swarm)
         for name in options.rows:
             # The built-in trainer's base is not cut, so one seed of it takes as long as all other rows together.
-            seeds = options.seeds[:1] if name in BUILT_IN_ROWS else options.seeds
+            seeds = options.seeds[:1] if name in BUILT_IN_ROWS and name != TEN_SITES else options.seeds
             print(line(arms, name, options.ratios or [ROWS[name].swarm.ratio], seeds), flush=True)
         if options.figure:
             draw_sites(arms, options.seeds[0], options.figure)

@@ -1,6 +1,7 @@
 // The built-in trainer's row of main_jobs.py: whole peers fine-tune a base with the defaults of a GPU, on simulated links in virtual time.
-//   node virtual-peers.ts <model folder> <Banking77> <seed> <alone | alone-1 to alone-3 | pooled | R> [stages | outage]
+//   node virtual-peers.ts <model folder> <Banking77> <seed> <alone | alone-1 to alone-3 | pooled | R> [stages | outage | ten]
 // The data is that of odd-site.ts. Prints a line of JSON, with the exact match on the odd site's test examples, and as `shared` on the others'.
+// With `ten`, the data is that of disjoint-intents.ts, and the exact match is on all sites' intents.
 import { mkdtempDisposable, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -22,6 +23,7 @@ import { divisionOf } from '../../../src/run/specification/division.ts'
 import { parseSpecification } from '../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../src/run/specification/resolve-defaults.ts'
 import type { RunSpecification } from '../../../src/run/specification/schema.ts'
+import { writeDisjointIntents } from '../../training/disjoint-intents.ts'
 import { writeOddIntents } from '../../training/odd-intents.ts'
 
 const STEP_MS = 500
@@ -46,7 +48,9 @@ await folderToGguf(model, gguf, signal)
 await writeFile(tokenizerFile, await ggufTokenizerJson(gguf))
 const base = await storedBase(gguf)
 const tokenizer = { kind: 'file', file: tokenizerFile, sha256: await hashFile(tokenizerFile) } as const
-const { sites: files, test, sharedTest } = writeOddIntents(intents, folder.path)
+const job: { sites: string[]; test: string; sharedTest?: string } =
+  variant === 'ten' ? writeDisjointIntents(intents, folder.path, seed) : writeOddIntents(intents, folder.path)
+const { sites: files, test, sharedTest } = job
 
 // `murmur start --data` gives a fine-tuning this batch, and each site all of its own file.
 const ownData = { batch: 4, data: { partitions: 1 }, sites: {} }
@@ -142,5 +146,5 @@ async function score(parameters: Float32Array, file: string): Promise<{ loss: nu
 }
 
 const { parameters, time } = await train()
-const { accuracy: shared } = await score(parameters, sharedTest)
+const shared = sharedTest && (await score(parameters, sharedTest)).accuracy
 console.log(JSON.stringify({ ...(await score(parameters, test)), shared, time }))
