@@ -25,10 +25,13 @@ export function nestedLists(record: unknown): NestedList[] {
 }
 
 /**
- * Returns the advice to write the items of every list with this key as JSON Lines, however deep those lie. A key that a
- * shell or jq might act on is left for the user to fill in.
+ * Returns the advice to write the items of every list with this key as JSON Lines, however deep those lie. Each gets
+ * the texts of the objects around it, which may be its instruction or context. A key that a shell or jq might act on is
+ * left for the user to fill in.
  */
 export function extractionAdvice(key: string): string {
   const safe = /^[\p{L}\p{M}\p{N} _.-]{1,100}$/u.test(key) ? key : 'KEY'
-  return `write one record a line, without the fields around the list, with jq -c '.. | objects | ."${safe}" | arrays[]' FILE > records.jsonl`
+  const texts = '($around + map_values(select(.[0]? // . | strings))) as $texts'
+  const filter = `def f($around): (arrays[] | f($around)), (objects | ${texts} | (."${safe}" | arrays[] | $texts + objects), (.[] | f($texts))); f({})`
+  return `write one record a line, with the texts around the list, with jq -c '${filter}' FILE > records.jsonl`
 }

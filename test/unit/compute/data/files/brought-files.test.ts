@@ -6,6 +6,7 @@ import { decodedCorpus } from '../../../../../src/compute/data/documents/decoded
 import { readDocuments } from '../../../../../src/compute/data/documents/read-documents.ts'
 import { readExamples } from '../../../../../src/compute/data/examples/read-examples.ts'
 import type { ReadSettings } from '../../../../../src/compute/data/files/data-file.ts'
+import { extractionAdvice } from '../../../../../src/compute/data/files/nested-lists.ts'
 import { fieldSettings } from '../../../../../src/compute/data/files/record-schema.ts'
 import { tooLongJson } from '../../../../../src/compute/data/files/too-long-json.ts'
 import { findTextFiles, findTrainingFiles } from '../../../../../src/compute/data/text-input.ts'
@@ -247,7 +248,7 @@ test('a list of messages is a conversation', async t => {
 
 test('records in a nested list are refused with the command that takes them out', async t => {
   const pairs = [{ prompt: 'q', completion: 'a' }]
-  const command = `jq -c '.. | objects | ."items" | arrays[]' FILE > records.jsonl`
+  const command = extractionAdvice('items')
   const refusal = async (value: unknown, settings?: ReadSettings) =>
     (await t.throwsAsync(read(fileWith('a.json', JSON.stringify(value)), settings))).message
   for (const value of [
@@ -260,11 +261,7 @@ test('records in a nested list are refused with the command that takes them out'
     t.notRegex(message, /data\.fields/)
   }
   const unknown = { result: { items: [{ ask: 'q', reply: 'a' }] } }
-  t.true(
-    (await refusal(unknown)).endsWith(
-      `If the records are those in items, first write one record a line, without the fields around the list, with ${command}`,
-    ),
-  )
+  t.true((await refusal(unknown)).endsWith(`If the records are those in items, first ${command}`))
   t.regex(
     await refusal(unknown, { fields: { prompt: 'ask', completion: 'reply' } }),
     /its records lie in the nested list items/,
