@@ -41,7 +41,10 @@ export function addExport(program: Command, run: Runner): void {
     .option('--context <n>', "Set the sequence length of the ONNX graph (default: the model's context)", integer(1))
     .option('--huggingface <folder>', 'Write a model for Hugging Face transformers, with a model card')
     .option('--site-names', "List each site's name and results in the model card (default: totals only)")
-    .option('--peft <folder>', "Write only the LoRA adapter or soft prompt, for PEFT; needs none of the base's weights")
+    .option(
+      '--peft <folder>',
+      'Write the LoRA adapter or soft prompt for PEFT, with the base if PEFT could not find it',
+    )
     .option('--gguf <file>', 'Write a model for llama.cpp and Ollama')
     .addOption(
       new Option(

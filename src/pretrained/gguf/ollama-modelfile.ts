@@ -21,14 +21,26 @@ export interface Modelfile {
   chat: ChatTemplate
 }
 
+/** Longer chats than the examples should fit too, and an 8B model's KV cache for this many tokens takes 1 GB. */
+const LEAST_CONTEXT = 8192
+
 /**
- * Builds an Ollama Modelfile for a GGUF file beside it. Ollama may not run the file's Jinja template, but a similar one
- * of its own, or none. So the texts that the template puts around messages become a Go template.
+ * Returns the context for a trained model. Ollama's own depends on the GPU, and on most it silently cuts prompts to
+ * 4,096 tokens. The model's whole context could take tens of gigabytes, so this leaves room for twice the trained one.
+ */
+export const ollamaContext = (trained: number, most: number): number =>
+  Math.min(most, Math.max(LEAST_CONTEXT, 2 * trained))
+
+/**
+ * Builds an Ollama Modelfile for a GGUF file beside it. Ollama runs the file's Jinja template only if that has tools or
+ * thinking, and not at all before version 0.30. So the texts that the template puts around messages become a Go template.
+ * @param context the length of a conversation in tokens. @default Ollama chooses
  * @returns undefined if the template does more than that, or the name does not fit on a line
  */
 export function ollamaModelfile(
   name: string,
   { chat, begins, tokenizer, generation }: ModelTokens,
+  context?: number,
 ): Modelfile | undefined {
   const plain = frameOf(chat, [])
   if (!plain || /\p{Cc}/u.test(name)) return undefined
@@ -52,6 +64,7 @@ export function ollamaModelfile(
     `{{- end }}${literal(plain.end)}`,
   ]
   const parameters = sharedSampling(generation).map(({ ollama, value }) => `PARAMETER ${ollama} ${value}\n`)
+  if (context) parameters.unshift(`PARAMETER num_ctx ${context}\n`)
   return {
     content: `FROM ./${name}\nTEMPLATE """${template.join('\n')}"""\n${parameters.join('')}`,
     chat: framed(plain, { ...plain, start, beforeLast }),

@@ -78,6 +78,7 @@ export async function describePeft(place: string): Promise<PeftFolder | undefine
  * @throws MurmurError `MODEL_MISSING`
  */
 export function peftBase({ path, config: { base_model_name_or_path: name, revision } }: PeftFolder): string {
+  if (bringsBase(path, name)) return join(path, BASE_FOLDER)
   const isDownloaded = snapshotName(resolve(path)) !== undefined
   const local = name && !isDownloaded && [name, resolve(path, '..', name)].find(existsSync)
   if (local) return local
@@ -94,14 +95,21 @@ export function peftBase({ path, config: { base_model_name_or_path: name, revisi
   throw new MurmurError({ code: 'MODEL_MISSING', message, details: { path } })
 }
 
+/** The folder inside an exported adapter's that holds its base, if PEFT could not find that otherwise. */
+export const BASE_FOLDER = 'base'
+
+/** Whether an adapter has come with its base. Its name for that is a path at the site that exported it. */
+const bringsBase = (path: string, name: string | null | undefined): boolean =>
+  name?.split(/[/\\]/).at(-1) === BASE_FOLDER && existsSync(join(path, BASE_FOLDER, 'config.json'))
+
 /**
  * Returns a warning if an adapter names another base than this one. Only names can be compared: PEFT stores no hash of
  * the base, and a sibling model has the same shapes.
  */
-export function otherBaseWarning({ name, config }: PeftFolder, base: string): string | undefined {
+export function otherBaseWarning({ name, path, config }: PeftFolder, base: string): string | undefined {
   const expected = config.base_model_name_or_path
   const short = (model: string): string => basename(model.split('@')[0]!, '.gguf').toLowerCase()
-  if (!expected || short(expected) === short(base)) return undefined
+  if (!expected || bringsBase(path, expected) || short(expected) === short(base)) return undefined
   return `The adapter ${name} was trained on ${JSON.stringify(expected.slice(0, 200))}: check that ${base} is the same model`
 }
 

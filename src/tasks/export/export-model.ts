@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { expertsOf } from '../../compute/models/registry.ts'
 import type { GgufWeightFormat } from '../../compute/weights/tensor-format.ts'
 import { MurmurError, usage } from '../../core/errors.ts'
@@ -23,10 +24,11 @@ import { missingText } from '../../run/records/result-text.ts'
 import type { TaskContext } from '../context.ts'
 import { fetchShards } from '../models/fetch-models.ts'
 import { announceExpert } from '../models/written-expert.ts'
+import { provideBase } from './adapter-base.ts'
 import { checkFolder, sayDefaults } from './check-prompts.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
 import { writeModelCard } from './write-model-card.ts'
-import { writeAdapterFolder, writeModelFolder } from './write-model-folder.ts'
+import { ownDtype, writeAdapterFolder, writeModelFolder } from './write-model-folder.ts'
 import { type OnnxOptions, type WrittenOnnx, writeOnnx } from './write-onnx.ts'
 
 export interface ExportOptions extends OnnxOptions {
@@ -104,11 +106,8 @@ async function wholeCheckpoint(
   return await onePath({ fetchShards }, whole, options, signal)
 }
 
-async function writeAdapter(
-  { output, signal, staged }: ExportContext,
-  opened: OpenedCheckpoint,
-  folder: string,
-): Promise<string[]> {
+async function writeAdapter(context: ExportContext, opened: OpenedCheckpoint, folder: string): Promise<string[]> {
+  const { output, staged } = context
   const { specification } = opened
   const { kind } = specification.model
   if (kind === 'external')
@@ -122,10 +121,21 @@ async function writeAdapter(
     ...(await createDescribed(base)),
     chat: trainedChat(base, specification, await storedSitePrompt(opened)),
   }
-  const files = await writeAdapterFolder(folder, model, opened, signal, staged)
+  const files = await writeWithBase(context, folder, model, opened)
   sayDefaults(output, model.chat)
   staged.afterwards(() => checkFolder(output, folder, model.chat))
   return files
+}
+
+async function writeWithBase(
+  context: ExportContext,
+  folder: string,
+  model: Parameters<typeof writeAdapterFolder>[1],
+  checkpoint: OpenedCheckpoint,
+): Promise<string[]> {
+  const { signal, staged } = context
+  const { base, files } = await provideBase(context, folder, checkpoint)
+  return [...(await writeAdapterFolder(folder, model, checkpoint, signal, { staged, base })), ...files]
 }
 
 async function languageModelOf(opened: OpenedCheckpoint): Promise<AnyModel> {
@@ -151,22 +161,29 @@ async function writeLanguageModel(
   sayDefaults(context.output, model.chat)
   const written: Partial<Exported> = {}
   const own = isStreamed(model) ? model.base.precision : 'float32'
-  const ownDtype = own === 'int8' || own === 'int4' ? 'float16' : own
   if (huggingface !== undefined)
     written.huggingface = await writeModelFolder(
       huggingface,
       model,
       checkpoint,
       context.signal,
-      dtype === 'base' ? ownDtype : dtype,
+      dtype === 'base' ? ownDtype(model) : dtype,
       context.staged,
     )
   if (huggingface !== undefined && checkpoint) {
+    // The adapter gets a folder of its own: where transformers finds one, it loads that instead of the merged model.
+    if (checkpoint.specification.model.kind === 'adapter')
+      written.huggingface?.push(...(await writeWithBase(context, join(huggingface, 'adapter'), model, checkpoint)))
     context.staged.afterwards(() => checkFolder(context.output, huggingface, model.chat))
     const warn = (message: string): void => context.output.warn(message)
     written.huggingface?.push(await writeModelCard(huggingface, checkpoint, { siteNames, warn }, context.staged))
   }
   if (gguf === undefined) return written
-  written.gguf = await writeGgufModel(context, gguf, model, weights === 'base' ? own : weights, context.staged)
+  const trained = checkpoint?.specification.model
+  const init = {
+    weights: weights === 'base' ? own : weights,
+    trainedContext: trained && 'context' in trained ? trained.context : undefined,
+  }
+  written.gguf = await writeGgufModel(context, gguf, model, init, context.staged)
   return written
 }

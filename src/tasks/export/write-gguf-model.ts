@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path'
 import type { GgufWeightFormat } from '../../compute/weights/tensor-format.ts'
 import { padding } from '../../pretrained/gguf/header-bytes.ts'
-import { ollamaModelfile } from '../../pretrained/gguf/ollama-modelfile.ts'
+import { ollamaContext, ollamaModelfile } from '../../pretrained/gguf/ollama-modelfile.ts'
 import { planGguf } from '../../pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { writeFiles } from '../../pretrained/huggingface/write-files.ts'
@@ -25,7 +25,7 @@ export async function writeGgufModel(
   { output, signal }: TaskContext,
   path: string,
   model: AnyModel,
-  weights: GgufWeightFormat,
+  { weights, trainedContext }: { weights: GgufWeightFormat; trainedContext?: number | undefined },
   staged: StagedFiles,
 ): Promise<WrittenGguf> {
   const planned = await planGguf(model, weights)
@@ -33,7 +33,11 @@ export async function writeGgufModel(
   if (weights === 'int4' && isStreamed(model) && model.lora)
     output.warn('Rounding to int4 can erase much of what the adapter learned: evaluate the file, or use --weights int8')
   await writeGguf(path, planned, signal, staged)
-  const ollama = ollamaModelfile(basename(path), model)
+  const ollama = ollamaModelfile(
+    basename(path),
+    model,
+    trainedContext && ollamaContext(trainedContext, model.model.context),
+  )
   const content = ollama?.content ?? null
   staged.afterwards(() => checkGguf(output, path, model.chat))
   if (ollama) checkModelfile(output, modelfileOf(path), model.chat, ollama.chat)
