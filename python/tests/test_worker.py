@@ -119,6 +119,13 @@ def test_each_example_is_clipped_by_itself():
     assert not model.gradients([], clip=1)["values"].any()
 
 
+def test_the_sequences_of_one_record_are_clipped_together():
+    model = adapted(GRANITE)
+    mean = model.gradients(EXAMPLES)["values"][:-1].clone()
+    clipped = model.gradients([example | {"record": 0} for example in EXAMPLES], clip=1e-4)["values"][:-1]
+    torch.testing.assert_close(clipped * 1e4, mean / mean.norm())
+
+
 @pytest.mark.parametrize(
     ("gigabytes", "expected"), [(80, ("bfloat16", False, 4)), (22, ("bfloat16", True, 4)), (8.5, ("nf4", True, 2))]
 )

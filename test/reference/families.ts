@@ -3,8 +3,6 @@ export interface Family {
   config: Record<string, unknown>
   /** Its chat template: a file that trl ships, or a repository on the Hub. */
   template: string
-  /** trl's variant that keeps earlier turns as they were generated, if the template does not. */
-  trainingTemplate?: string
   /** Ends an answer. */
   eos: string
   /** Settings that llama.cpp does not apply. */
@@ -46,7 +44,6 @@ export const families: Record<string, Family> = {
     ...qwen,
     config: { model_type: 'qwen3', head_dim: 32 },
     template: 'qwen3',
-    trainingTemplate: 'qwen3_training',
   },
   'Mistral 7B': {
     config: { model_type: 'mistral', sliding_window: 8 },

@@ -11,19 +11,22 @@ from transformers import AutoModelForCausalLM, AutoTokenizer
 IGNORED = -100
 
 
-def encode(tokenizer: Any, messages: list[dict[str, str]]) -> tuple[list[int], list[int]]:
-    """Tokens up to the last answer's end token, and labels for the answers alone."""
+def encode(tokenizer: Any, messages: list[dict[str, str]]) -> list[tuple[list[int], list[int]]]:
+    """Sequences of tokens, with labels for the answers alone. A prompt that rewrites earlier turns begins a new one."""
     if tokenizer.chat_template is None:
         prompt, answer = (tokenizer.encode(message["content"]) for message in messages)
         answer.append(tokenizer.eos_token_id)
-        return prompt + answer, [IGNORED] * len(prompt) + answer
-    ids = tokenizer.apply_chat_template(messages, return_dict=False)
-    labels: list[int] = []
+        return [(prompt + answer, [IGNORED] * len(prompt) + answer)]
+    sequences: list[tuple[list[int], list[int]]] = []
     for i, message in enumerate(messages):
         if message["role"] == "assistant":
-            start = len(tokenizer.apply_chat_template(messages[:i], add_generation_prompt=True, return_dict=False))
-            labels += [IGNORED] * (start - len(labels)) + ids[start : ids.index(tokenizer.eos_token_id, start) + 1]
-    return ids[: len(labels)], labels
+            prompt = tokenizer.apply_chat_template(messages[:i], add_generation_prompt=True, return_dict=False)
+            ids = tokenizer.apply_chat_template(messages[: i + 1], return_dict=False)
+            answer = ids[len(prompt) : ids.index(tokenizer.eos_token_id, len(prompt)) + 1]
+            continues = sequences and prompt[: len(sequences[-1][0])] == sequences[-1][0]
+            labels = sequences.pop()[1] if continues else []
+            sequences.append((prompt + answer, labels + [IGNORED] * (len(prompt) - len(labels)) + answer))
+    return sequences
 
 
 def padded(rows: list[list[int]], value: int) -> torch.Tensor:
@@ -31,7 +34,7 @@ def padded(rows: list[list[int]], value: int) -> torch.Tensor:
 
 
 def masked_gradients(model: Any, tokenizer: Any, conversations: list[list[dict[str, str]]]) -> dict[str, Any]:
-    examples = [encode(tokenizer, messages) for messages in conversations]
+    examples = [sequence for messages in conversations for sequence in encode(tokenizer, messages)]
     logits = model(
         input_ids=padded([ids for ids, _ in examples], 0),
         attention_mask=padded([[1] * len(ids) for ids, _ in examples], 0),

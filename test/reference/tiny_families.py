@@ -67,7 +67,6 @@ def compute(family: dict[str, Any], request: dict[str, Any]) -> dict[str, Any]:
     base, exported = (AutoModelForCausalLM.from_pretrained(folder / name) for name in ("base", "exported"))
     logits = [model(torch.tensor([request["tokens"]])).logits.flatten().tolist() for model in (base, exported)]
     tokenizer = PreTrainedTokenizerFast.from_pretrained(folder / "base")
-    tokenizer.chat_template = chat_template(family.get("trainingTemplate", family["template"]))
     adapted = PeftModel.from_pretrained(base, folder / "adapter", is_trainable=True).eval()
     return {
         "logits": logits[0],

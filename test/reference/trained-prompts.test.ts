@@ -3,7 +3,7 @@ import type { ChatOptions, ChatTemplate, TemplateMessage, Tool } from '../../src
 import { jinjaChat } from '../../src/compute/data/chat/jinja-chat.ts'
 import { asInLlamaCpp } from '../../src/compute/data/chat/template-defaults.ts'
 import { HARMONY } from '../../src/compute/data/chat/text-format.ts'
-import { hasToolSyntax, renderChat } from '../../src/compute/data/chat/tool-chat.ts'
+import { renderChat, supportOf } from '../../src/compute/data/chat/tool-chat.ts'
 import { answersOf } from '../../src/compute/data/examples/answers.ts'
 import { ConversationEncoder } from '../../src/compute/data/examples/encode-conversation.ts'
 import type { PromptTraits } from '../../src/compute/data/examples/site-prompt.ts'
@@ -55,7 +55,7 @@ async function learned(
   const encoder = await ConversationEncoder.open(tokenizer, { template, begins: [], ends: [] })
   const turns = [...system, QUESTION, { role: 'assistant', content: ANSWER } as const]
   const marked = turns.map(turn => ({ ...turn, isTrained: turn.role === 'assistant' }))
-  const { prompt, answer } = answersOf(encoder.encode(marked, 1e5, options))[0]!
+  const { prompt, answer } = answersOf(encoder.encode(marked, 1e5, options).sequences[0]!)[0]!
   return [tokenizer.decode(prompt), tokenizer.decode(answer)]
 }
 
@@ -103,7 +103,7 @@ withPython('with each published template, a plain request gets the trained promp
       if (promptTraits.hasTools) continue
 
       // Both requests override all defaults, so nothing of the run is left in them.
-      const given = { enable_thinking: true, ...(hasToolSyntax(base) && { tools }) }
+      const given = { enable_thinking: true, ...(supportOf(base).hasSyntax && { tools }) }
       const [before, after] = [base, chat].map(each => ask(each, [...system, QUESTION], given))
       checks.push(prompts => expect(prompts[before!] === prompts[after!], `${label}: the base's own syntax`))
 

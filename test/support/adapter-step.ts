@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { examplesIn } from '../../src/compute/data/examples/example-batch.ts'
+import { sequencesIn } from '../../src/compute/data/examples/example-batch.ts'
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
 import { openPartition } from '../../src/compute/trainer/open-run.ts'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
@@ -84,7 +84,7 @@ export async function adapterStep(
     ),
   )
   const { train } = await openPartition(forData, 0)
-  const examples: PeftStep['examples'] = examplesIn(train.next()).map(({ tokens, trained }) => [
+  const examples: PeftStep['examples'] = sequencesIn(train.next()).map(({ tokens, trained }) => [
     tokens,
     tokens.map((token, i) => (trained[i] ? token : -100)),
   ])

@@ -63,8 +63,9 @@ export interface OpenData {
 /** The lengths of examples in input tokens, which leave out the last token of each. */
 export interface ExampleLengths {
   mean: number
+  /** The longest sequence. An example may have several: see `examples/example.ts`. */
   longest: number
-  /** Tokens that the loss counts: the most in one example, and their share of all. */
+  /** Tokens that the loss counts: the most in one sequence, and their share of all. */
   mostTrained: number
   trainedShare: number
 }

@@ -18,6 +18,8 @@ export interface TextInput {
   format: TextFormat
   settings: ReadSettings & { system?: string | undefined }
   cache: TokenCacheInit
+  /** Whether the model is trained to think, even if these files have no reasoning. @default whether they have any */
+  thinks?: boolean | undefined
   /** The base's longest context, which serves only for advice in warnings. */
   longestContext?: OpenDataInit['longestContext']
 }

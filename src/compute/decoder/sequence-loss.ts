@@ -1,4 +1,4 @@
-import type { Example } from '../data/examples/encode-conversation.ts'
+import type { Sequence } from '../data/examples/example.ts'
 import { withProbability } from '../generate/probabilities.ts'
 import type { Decoder } from './decoder.ts'
 
@@ -6,7 +6,7 @@ import type { Decoder } from './decoder.ts'
 const PIECE = 64
 
 /** The tokens of a text, or an example. Of an example, only the trained tokens are scored. */
-export type ScoredSequence = Int32Array | Example
+export type ScoredSequence = Int32Array | Sequence
 
 /**
  * Returns a model's mean loss on texts, in nats per token. Each token is predicted from all before it.
@@ -40,5 +40,5 @@ export async function sequenceLoss(
   return sum / total
 }
 
-export const asExample = (sequence: ScoredSequence): Example =>
+export const asExample = (sequence: ScoredSequence): Sequence =>
   'trained' in sequence ? sequence : { tokens: [...sequence], trained: Array.from(sequence, () => true) }

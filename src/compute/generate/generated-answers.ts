@@ -1,6 +1,6 @@
 import { mean } from 'd3-array'
 import { type Answer, type AnswerTokens, answersOf, answerText } from '../data/examples/answers.ts'
-import type { Example } from '../data/examples/encode-conversation.ts'
+import type { Example } from '../data/examples/example.ts'
 import type { TokenGenerator } from './token-generator.ts'
 
 const ORDERS = [1, 2, 3, 4, 5, 6]
@@ -58,7 +58,7 @@ const mostTokens = ({ answer }: Answer): number => 2 * answer.length + 32
 
 /** Returns a context long enough to generate any answer of an example. */
 export const answerContext = (example: Example): number =>
-  Math.max(example.tokens.length, ...answersOf(example).map(each => each.prompt.length + mostTokens(each)))
+  Math.max(0, ...answersOf(example).map(each => each.prompt.length + mostTokens(each)))
 
 const requestFor = ({ generator }: AnsweringModel, wanted: Answer): { prompt: number[]; count: number } => ({
   prompt: wanted.prompt,

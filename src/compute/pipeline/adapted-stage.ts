@@ -1,5 +1,6 @@
 import type { PassPacking, StageHost } from '../../core/model/shard-host.ts'
 import type { Arena } from '../../core/vectors/arena.ts'
+import { sequencesOf } from '../data/examples/example.ts'
 import { examplesOf } from '../data/examples/example-batch.ts'
 import { sharedPrefix } from '../data/examples/pack-examples.ts'
 import type { OpenData } from '../data/open-data.ts'
@@ -108,7 +109,7 @@ export function packedRow(
     (_, index) => new PackedSlot(graphs, { index, limits, width, isLast: init.index === count - 1 }, init.arena),
   )
   const divide = (batch: Batch, inFlight: number): MicroBatch[] => {
-    const examples = examplesOf(batch, context)
+    const examples = examplesOf(batch, context).flatMap(sequencesOf)
     const prefix = examples.length > 1 ? sharedPrefix(examples) : 0
     const tokens = examples.reduce((sum, example) => sum + example.tokens.length - 1 - prefix, 0)
     // The number of slots is fixed, so larger passes are what fills a long link. At most two batches are under way.

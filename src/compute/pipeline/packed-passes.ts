@@ -1,7 +1,7 @@
 import { sum } from 'd3-array'
 import { MurmurError } from '../../core/errors.ts'
 import { MOST_SPANS, type PassPacking } from '../../core/model/shard-host.ts'
-import type { Example } from '../data/examples/encode-conversation.ts'
+import type { Sequence } from '../data/examples/example.ts'
 import { sharedPrefix } from '../data/examples/pack-examples.ts'
 import type { Batch } from '../engine/engine.ts'
 
@@ -70,10 +70,10 @@ export function requirePacking(
  * pass. Every pass repeats the prompt that all examples share, so a long prompt makes the passes fewer and larger.
  * @param tokens the most tokens that a pass should have, besides that prompt
  */
-export function packPasses(examples: readonly Example[], tokens: number, limits: PassLimits): MicroBatch[] {
+export function packPasses(examples: readonly Sequence[], tokens: number, limits: PassLimits): MicroBatch[] {
   const prefix = examples.length > 1 ? sharedPrefix(examples) : 0
-  const sizeOf = (example: Example): number => example.tokens.length - 1 - prefix
-  const fits = (group: readonly Example[]): boolean =>
+  const sizeOf = (example: Sequence): number => example.tokens.length - 1 - prefix
+  const fits = (group: readonly Sequence[]): boolean =>
     group.length <= limits.examples &&
     prefix + sum(group.map(sizeOf)) <= limits.rows &&
     sum(group.map(({ trained }) => trained.filter(Boolean).length)) <= limits.capacity &&
@@ -81,7 +81,7 @@ export function packPasses(examples: readonly Example[], tokens: number, limits:
     group.length * sizeOf(group[0]!) <= 2 * limits.rows
   const all = sum(examples.map(sizeOf))
   const count = Math.max(1, Math.min(Math.ceil(all / tokens), Math.floor((PROMPT_SHARE * all) / prefix)))
-  const groups: Example[][] = []
+  const groups: Sequence[][] = []
   let packed = 0
   for (const example of examples.toSorted((a, b) => sizeOf(b) - sizeOf(a))) {
     const last = groups.at(-1)
@@ -96,7 +96,7 @@ export function packPasses(examples: readonly Example[], tokens: number, limits:
 }
 
 /** Packs a group of examples into one pass. The batch's `rows` are indices into the rows that the head is sent. */
-function passOf(group: readonly Example[]): { batch: Batch; packing: PassPacking; trained: number } {
+function passOf(group: readonly Sequence[]): { batch: Batch; packing: PassPacking; trained: number } {
   const prefix = group.length > 1 ? sharedPrefix(group) : 0
   const inputs = group[0]!.tokens.slice(0, prefix)
   const targets: number[] = []

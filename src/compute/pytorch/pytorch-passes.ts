@@ -1,3 +1,4 @@
+import { sequencesOf } from '../data/examples/example.ts'
 import { examplesOf } from '../data/examples/example-batch.ts'
 import type { Batch, Measurement } from '../engine/engine.ts'
 import type { LoadedBase } from './load-base.ts'
@@ -42,7 +43,10 @@ export class PytorchPasses {
 
   /** Returns the values of the worker's reply. */
   async compute(task: string, batch: Batch, fields: object, init?: RequestInit): Promise<Float32Array> {
-    const examples = examplesOf(batch, this.#init.context)
+    // Under privacy, the worker clips the sequences of one record together.
+    const examples = examplesOf(batch, this.#init.context).flatMap((example, record) =>
+      sequencesOf(example).map(sequence => ({ ...sequence, ...(example.cuts && { record }) })),
+    )
     const reply = await this.worker.request<PassReply>(task, { examples, ...fields }, init)
     this.summary = reply.summary ?? this.summary
     this.rehearsedMs += reply.rehearsedMs ?? 0

@@ -1,9 +1,9 @@
 import { obtainableMemory } from '../../core/machine/free-memory.ts'
 import type { Arena } from '../../core/vectors/arena.ts'
 import { addScaled } from '../../core/vectors/vector.ts'
-import type { Example } from '../data/examples/encode-conversation.ts'
-import { examplesIn } from '../data/examples/example-batch.ts'
-import { type PackShape, packExamples, packShapes } from '../data/examples/pack-examples.ts'
+import { type Sequence, sequencesOf } from '../data/examples/example.ts'
+import { examplesIn, sequencesIn } from '../data/examples/example-batch.ts'
+import { type Pack, type PackShape, packExamples, packShapes } from '../data/examples/pack-examples.ts'
 import type { ExampleLengths, OpenData } from '../data/open-data.ts'
 import {
   type Batch,
@@ -46,6 +46,10 @@ interface ExampleGraphInit extends ExamplePacking {
   clip?: number | undefined
 }
 
+type GradientInit = Parameters<TrainingGraph['lossAndGradients']>[1]
+
+const trainedIn = (packs: readonly Pack[]): number => packs.reduce((sum, { trained }) => sum + trained, 0)
+
 /**
  * Returns a training graph for batches of examples of any length, which it packs into passes of a few fixed shapes.
  * Every trained token has the same weight, however the batch is divided into passes.
@@ -58,7 +62,7 @@ export async function exampleGraph(
 ): Promise<TrainingGraph> {
   const { scratch, clip } = init
   const shapes = packShapes(init.lengths)
-  const packsOf = (examples: Example[]) => packExamples(examples, shapes, clip === undefined ? init.together : 1)
+  const packsOf = (sequences: Sequence[]) => packExamples(sequences, shapes, clip === undefined ? init.together : 1)
   const graphs = new Map<PackShape, TrainingGraph>()
   const release = async (): Promise<void> => {
     for (const graph of graphs.values()) await graph.release()
@@ -73,25 +77,45 @@ export async function exampleGraph(
     graphs.set(shape, graph)
     return graph
   }
-  const first = await graphFor(packsOf(examplesIn(init.sample))[0]!.shape)
+  const first = await graphFor(packsOf(sequencesIn(init.sample))[0]!.shape)
+  /** Adds the gradient of the packs' mean loss to `into`, and returns that loss. */
+  const addMean = async (packs: Pack[], into: Float32Array, gradientInit?: GradientInit): Promise<number> => {
+    const total = trainedIn(packs)
+    let loss = 0
+    for (const pack of packs) {
+      const share = pack.trained / total
+      loss += share * (await (await graphFor(pack.shape)).lossAndGradients(pack.batch, gradientInit))
+      addScaled(into, scratch, share)
+    }
+    return loss
+  }
+  let summed: Float32Array | undefined
+  /** Returns one example's loss and gradient. Its sequences count as one, so they are summed before any clipping. */
+  const ownGradient = async (packs: Pack[], gradientInit?: GradientInit): Promise<[number, Float32Array]> => {
+    const [{ shape, batch }, ...others] = packs as [Pack, ...Pack[]]
+    if (others.length === 0) return [await (await graphFor(shape)).lossAndGradients(batch, gradientInit), scratch]
+    summed ??= new Float32Array(scratch.length)
+    return [await addMean(packs, summed.fill(0), gradientInit), summed]
+  }
   return {
     backend: first.backend,
     threads: first.threads,
     activationBytes: first.activationBytes,
     async lossAndGradients(batch, gradientInit) {
-      const packs = packsOf(examplesIn(batch))
-      const total = packs.reduce((sum, { trained }) => sum + trained, 0)
-      let loss = 0
       memory.gradients.fill(0)
-      for (const pack of packs) {
-        const share = pack.trained / total
-        loss += share * (await (await graphFor(pack.shape)).lossAndGradients(pack.batch, gradientInit))
-        addScaled(memory.gradients, scratch, clip === undefined ? share : clipping(scratch, clip).scale)
+      if (clip === undefined) return await addMean(packsOf(sequencesIn(batch)), memory.gradients, gradientInit)
+      const examples = examplesIn(batch).map(example => packsOf(sequencesOf(example)))
+      const total = trainedIn(examples.flat())
+      let loss = 0
+      for (const packs of examples) {
+        const [own, gradient] = await ownGradient(packs, gradientInit)
+        loss += (own * trainedIn(packs)) / total
+        addScaled(memory.gradients, gradient, clipping(gradient, clip).scale)
       }
       return loss
     },
     async evaluate(batch) {
-      const examples = examplesIn(batch)
+      const examples = sequencesIn(batch)
       const packs = packsOf(examples)
       const parts: Measurement[] = []
       for (const pack of packs) parts.push(await (await graphFor(pack.shape)).evaluate(pack.batch))

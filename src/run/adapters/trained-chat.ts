@@ -2,7 +2,7 @@ import type { ChatTemplate } from '../../compute/data/chat/chat-template.ts'
 import { jinjaChat } from '../../compute/data/chat/jinja-chat.ts'
 import { plainTemplate, systemPreamble, toolPreamble } from '../../compute/data/chat/own-templates.ts'
 import { usedVariables, withDefaults } from '../../compute/data/chat/template-defaults.ts'
-import { hasToolSyntax } from '../../compute/data/chat/tool-chat.ts'
+import { KEEP_OWN_CALLS, supportOf } from '../../compute/data/chat/tool-chat.ts'
 import {
   type PromptProbe,
   probeFailure,
@@ -35,12 +35,15 @@ export function trainedChat(
   const { chat, tokenizer } = model
   if (data.kind !== 'text' || (systemMessage === undefined && !promptTraits && !hasExamples(data))) return chat
   const { jinja, ...tokens } = chat.source ?? { jinja: plainTemplate(tokenizer, model) }
-  const base = chat.source ? chat : jinjaChat(jinja, tokens)
+  const keepsCalls = promptTraits?.hasOwnCalls ? KEEP_OWN_CALLS : ''
+  const base = chat.source && !keepsCalls ? chat : jinjaChat(keepsCalls + jinja, tokens)
   const site = { systemMessage: systemMessage ?? data.system, promptTraits }
   const variables = usedVariables(jinja, promptTraits?.variables)
   const thought = trainedThought(base, site)
   // A base without a syntax for tool calls loses nothing by getting ours, which another site may have trained.
-  const tools = promptTraits?.hasTools === false && hasToolSyntax(chat) ? '' : toolPreamble(chat)
+  const { hasSyntax, isComplete } = supportOf(chat)
+  const keepsSyntax = promptTraits ? !promptTraits.hasTools && hasSyntax : isComplete
+  const tools = keepsCalls || (keepsSyntax ? '' : toolPreamble(chat))
   const template = (system: string | undefined, defaults: Parameters<typeof withDefaults>[1]): ChatTemplate =>
     jinjaChat(withDefaults(systemPreamble(system) + tools + jinja, defaults), tokens)
   const defaults = [

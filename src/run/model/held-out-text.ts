@@ -1,7 +1,7 @@
 import { formatOfModel } from '../../compute/data/chat/text-format.ts'
 import { decodedCorpus } from '../../compute/data/documents/decoded-corpus.ts'
-import type { Example } from '../../compute/data/examples/encode-conversation.ts'
-import { examplesIn } from '../../compute/data/examples/example-batch.ts'
+import type { Sequence } from '../../compute/data/examples/example.ts'
+import { sequencesIn } from '../../compute/data/examples/example-batch.ts'
 import type { Split } from '../../compute/data/files/split-names.ts'
 import { shippedText } from '../../compute/data/paths/placeholders.ts'
 import { asExample } from '../../compute/decoder/sequence-loss.ts'
@@ -29,7 +29,7 @@ export interface HeldOutText {
   /** The tokens of each text. */
   sequences: readonly Int32Array[]
   /** The same texts, with the tokens marked whose loss counts: the answers of examples, and otherwise all. */
-  scored: readonly Example[]
+  scored: readonly Sequence[]
   /** The number of tokens whose loss counts. */
   tokens: number
 }
@@ -54,7 +54,7 @@ export async function heldOutText(
 }
 
 /** Counts the tokens of examples whose loss counts. */
-export function textOf(source: string, scored: readonly Example[]): HeldOutText {
+export function textOf(source: string, scored: readonly Sequence[]): HeldOutText {
   const sequences = scored.map(({ tokens }) => Int32Array.from(tokens))
   const tokens = scored.reduce((sum, { trained }) => sum + trained.slice(1).filter(Boolean).length, 0)
   return { source, sequences, scored, tokens }
@@ -98,10 +98,10 @@ async function trainingText(config: TrainerConfig): Promise<Int32Array[]> {
   return Array.from({ length: Math.floor(all.length / length) }, (_, i) => all.slice(i * length, (i + 1) * length))
 }
 
-/** Returns the windows of a batch, each with the token that follows it; or its examples. */
+/** Returns the windows of a batch, each with the token that follows it; or its examples' sequences. */
 export function rowsOf(batch: Batch, rows: number): Int32Array[] {
   const { inputs, targets } = batch
-  if (!inputs) return examplesIn(batch).map(({ tokens }) => Int32Array.from(tokens))
+  if (!inputs) return sequencesIn(batch).map(({ tokens }) => Int32Array.from(tokens))
   const length = inputs.length / rows
   return Array.from({ length: rows }, (_, row) => {
     const end = (row + 1) * length
@@ -113,7 +113,7 @@ export function rowsOf(batch: Batch, rows: number): Int32Array[] {
  * Returns about 2,048 tokens of a run's validation data.
  * @throws MurmurError see `openPartition`; the signal's reason
  */
-export async function validationSet(config: TrainerConfig, signal?: AbortSignal): Promise<Example[]> {
+export async function validationSet(config: TrainerConfig, signal?: AbortSignal): Promise<Sequence[]> {
   const context = 'context' in config.model ? config.model.context : TOKENS
   const rows = Math.ceil(TOKENS / context)
   const { train, validation, lengths } = await openPartition(
@@ -128,10 +128,10 @@ export async function validationSet(config: TrainerConfig, signal?: AbortSignal)
   return sequences.filter((_, i) => i % every === 0).map(asExample)
 }
 
-async function validationExamples(config: TrainerConfig, count: number): Promise<Example[]> {
+async function validationExamples(config: TrainerConfig, count: number): Promise<Sequence[]> {
   const { train, validation } = await openPartition({ ...config, batch: count, validationBatches: 1 }, 0)
   train.close()
-  return examplesIn(validation[0]!)
+  return sequencesIn(validation[0]!)
 }
 
 interface SpreadInit {

@@ -1,9 +1,9 @@
 import * as z from 'zod'
 import type { ChatTemplate, Tool } from '../../compute/data/chat/chat-template.ts'
-import { callSyntaxOf } from '../../compute/data/chat/tool-chat.ts'
+import { supportOf } from '../../compute/data/chat/tool-chat.ts'
 import type { CallConstraint, Constraint, GivenSchema } from '../../compute/grammar/constraint.ts'
 import { requireShallow } from './fields.ts'
-import { invalidField } from './refusal.ts'
+import { invalidField, Refusal } from './refusal.ts'
 
 const MOST_TOOLS = 128
 const MOST_SCHEMA_CHARACTERS = 65_536
@@ -65,7 +65,13 @@ export function chatConstraint(
     throw invalidField('tool_choice', 'met by a function in `tools`')
   // A small model that was forced into a call tends to repeat it until the token limit.
   const parallel = mode !== 'named' && (given.parallel_tool_calls ?? mode === 'auto')
-  const calls = { syntax: callSyntaxOf(chat), tools: callable, parallel }
+  const { syntax } = supportOf(chat)
+  if (!syntax) {
+    const message =
+      "This model was trained to call tools in its base's own syntax, which this server cannot parse: export it for llama.cpp or vLLM, or send no tools"
+    throw new Refusal({ status: 400, code: 'invalid_value', message, param: 'tools' })
+  }
+  const calls = { syntax, tools: callable, parallel }
   return { tools, constraint: { content: mode === 'auto' ? (format?.content ?? 'text') : 'none', calls } }
 }
 

@@ -1,6 +1,6 @@
 import type { SkippedFile } from '../../compute/data/documents/corpus-document.ts'
 import { openDocuments } from '../../compute/data/documents/open-documents.ts'
-import type { Example } from '../../compute/data/examples/encode-conversation.ts'
+import { type Sequence, sequencesOf } from '../../compute/data/examples/example.ts'
 import { ExampleSet } from '../../compute/data/examples/example-set.ts'
 import { plural } from '../../compute/data/files/invalid-data.ts'
 import { type Columns, type Fields, schemaOf } from '../../compute/data/files/record-schema.ts'
@@ -48,7 +48,7 @@ export interface DataReport {
   /** The personal details in the training and validation data. */
   personalDetails: { found: DetailCount[]; replaced: boolean }
   warnings: string[]
-  /** The first examples or documents. */
+  /** The first examples or documents. A conversation whose earlier turns the template rewrites has several entries. */
   samples: { tokens: number[]; spans: { text: string; trained: boolean }[] }[]
 }
 
@@ -65,11 +65,13 @@ interface ReportInit extends OwnData {
 
 interface Contents {
   sizes: readonly number[]
+  /** The size of each example's longest sequence. @default `sizes` */
+  lengths?: readonly number[]
   counts: readonly number[]
   trained: number
   skipped: number
   warnings: readonly string[]
-  samples: Example[]
+  samples: Sequence[]
   /** The hashes of the examples that fit the context, unless all do. */
   kept?: ReadonlySet<number> | undefined
   details?: DetailCount[] | undefined
@@ -94,12 +96,13 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     found.content === 'examples'
       ? examplesOf(files, input, init.show, init.hasModel ? place.context : Infinity)
       : documentsOf(files, input, init.show)
-  const { sizes, counts, trained, skipped, warnings, samples, details, kept } = await contentsOf(found.files)
+  const contents = await contentsOf(found.files)
+  const { sizes, lengths = sizes, counts, trained, skipped, warnings, samples, details, kept } = contents
   const held = found.validation && (await contentsOf(found.validation))
   const personalDetails = { found: sumDetails(details, held?.details), replaced: place.redaction?.replace ?? false }
   const labels =
     found.content === 'examples' ? await countAnswers(found.files, input.settings, init.signal, kept) : undefined
-  const sorted = new Float64Array(sizes).sort()
+  const sorted = new Float64Array(lengths).sort()
   const quantile = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? 0
   return {
     content: found.content,
@@ -123,7 +126,7 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     warnings: [
       ...found.warnings,
       ...warnings,
-      ...(found.content === 'examples' && !init.hasModel ? lengthWarnings(sizes) : []),
+      ...(found.content === 'examples' && !init.hasModel ? lengthWarnings(lengths) : []),
       ...((await openRedactor(place.redaction))?.warnings ?? []),
       ...detailWarnings(personalDetails),
       ...(labels?.warnings ?? baseHint(found, input)),
@@ -162,11 +165,12 @@ async function examplesOf(
   context: number,
 ): Promise<Contents> {
   const set = await ExampleSet.open(files, input, context)
-  const { sizes, notes, skipped, warnings } = set
-  const samples = sizes.slice(0, show).map((_, i) => set.at(i))
+  const { sizes, lengths, notes, skipped, warnings } = set
+  const samples = sizes.slice(0, show).flatMap((_, i) => sequencesOf(set.at(i)))
   set.close()
   return {
     sizes,
+    lengths,
     counts: notes.counts,
     trained: notes.trained!.total,
     skipped,
@@ -190,7 +194,7 @@ async function documentsOf(files: TextFiles['files'], input: TextInput, show: nu
   return { sizes, counts, trained: tokens.length, skipped, warnings, samples, details }
 }
 
-function spansOf({ tokens, trained }: Example, tokenizer: Tokenizer): DataReport['samples'][number]['spans'] {
+function spansOf({ tokens, trained }: Sequence, tokenizer: Tokenizer): DataReport['samples'][number]['spans'] {
   const starts = trained.flatMap((isTrained, i) => (isTrained === trained[i - 1] ? [] : i))
   const decoder = tokenizer.decoder()
   return starts.map((start, i) => ({

@@ -1,6 +1,6 @@
 import { rm, rmdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import type { Example } from '../../compute/data/examples/encode-conversation.ts'
+import type { Sequence } from '../../compute/data/examples/example.ts'
 import { textData } from '../../compute/data/text-data.ts'
 import { findTextFiles } from '../../compute/data/text-input.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
@@ -97,7 +97,7 @@ function defaultRate({ memory }: OpenedLanguageModel, weights: TrainingPlanInit[
 /** Quantization-aware training of a model, ready to start or resume. */
 export interface AwareTraining {
   /** The held-out examples, which the training does not see. */
-  validation: readonly Example[]
+  validation: readonly Sequence[]
   learningRate: number
   /**
    * Trains from the parameters that the model had when this was opened, and replaces them with the result.

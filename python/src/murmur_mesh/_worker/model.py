@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import groupby
 from typing import Any
 
 import torch
@@ -95,10 +96,12 @@ class AdaptedModel:
 
         def clipped(limit: float) -> torch.Tensor:
             total, count = torch.zeros_like(self._result), trained_tokens(examples)
-            for example in examples:
-                own = mean([example])
+            # The sequences of one conversation carry the same `record`, and count as one example.
+            for _, group in groupby(examples, lambda each: each.get("record", object())):
+                record = list(group)
+                own = mean(record)
                 total[:-1] += own[:-1] * (limit / own[:-1].norm()).clamp(max=1)
-                total[-1] += own[-1] * trained_tokens([example]) / count
+                total[-1] += own[-1] * trained_tokens(record) / count
             return total
 
         self.adapter.refresh()

@@ -7,8 +7,13 @@ type Variables = NonNullable<ChatOptions['variables']>
 const RESERVED =
   /^(messages|add_generation_prompt|[Tt]rue|[Ff]alse|[Nn]one|if|else|and|or|not|in|is|loop|self|namespace|range)$/
 
-/** The variables by which published templates turn reasoning on and off. */
-const SWITCHES = ['enable_thinking', 'thinking', 'thinking_mode', 'reasoning_effort']
+/** The variables by which published templates switch reasoning, each with its values for off and on. */
+export const SWITCHES = [
+  ['enable_thinking', false, true],
+  ['thinking', false, true],
+  ['thinking_mode', 'chat', 'thinking'],
+  ['reasoning_effort', 'none', 'high'],
+] as const
 
 /**
  * Jinja that undoes the variables which llama.cpp fills in where a request has none, and which training left undefined.
@@ -63,7 +68,7 @@ export function withDefaults(
     'endif',
   ])
   // A template that knows a switch obeys it by itself, also when it is off.
-  const isPlain = SWITCHES.map(name => (mentions(jinja, name) ? unset(name) : `(${unset(name)} or not ${name})`))
+  const isPlain = SWITCHES.map(([name]) => (mentions(jinja, name) ? unset(name) : `(${unset(name)} or not ${name})`))
   const body = thought
     ? `${statements([`set murmur_plain = ${isPlain.join(' and ')}`, ...defaults])}${jinja.replace(/\n$/, '')}{% if add_generation_prompt and murmur_plain %}{{ ${literal(thought)} }}{% endif %}`
     : statements(defaults) + jinja

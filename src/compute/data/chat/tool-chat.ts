@@ -5,12 +5,43 @@ import { withNumbers } from './written-numbers.ts'
 /** What a template renders by itself. */
 interface ToolSupport {
   definitions: boolean
-  /** How the template spells calls. Undefined if it drops them, or spells them in a way that we cannot parse. */
-  calls: CallSyntax | undefined
+  calls: boolean
   results: boolean
+  /** How calls are spelled once the missing parts are added. Undefined for a syntax that we cannot parse. */
+  syntax: CallSyntax | undefined
+  /** Whether the template renders all three parts, in whatever syntax. */
+  isComplete: boolean
   /** Whether the template shows definitions or calls, even if in a way that we cannot use. */
   hasSyntax: boolean
 }
+
+/**
+ * Marks a template whose own syntax of calls is used even if we cannot parse it, as in training. The mark stays in an
+ * export. Without it, a server replaces such a syntax, since its grammar can hold any model to ours.
+ */
+export const KEEP_OWN_CALLS = '{% set murmur_own_calls = true %}\n'
+
+const CALL: ToolCall = {
+  id: 'call00001',
+  type: 'function',
+  function: { name: 'probed_function', arguments: { x: 'probed-argument' } },
+}
+const PARAMETERS = { type: 'object', properties: { x: { type: 'string', description: 'x' } }, required: ['x'] }
+
+/** An invented exchange with a tool, for probing templates. */
+export const SAMPLE_WITH_TOOLS: { messages: readonly TemplateMessage[]; tools: readonly Tool[] } = {
+  messages: [
+    { role: 'user', content: 'probed-question' },
+    { role: 'assistant', content: '', tool_calls: [CALL] },
+    { role: 'tool', content: 'probed-result', tool_call_id: CALL.id },
+  ],
+  tools: [
+    { type: 'function', function: { name: CALL.function.name, description: 'probed-tool', parameters: PARAMETERS } },
+  ],
+}
+
+export const usesTools = (messages: readonly TemplateMessage[], tools: readonly Tool[]): boolean =>
+  tools.length > 0 || messages.some(({ role, tool_calls }) => role === 'tool' || tool_calls)
 
 export const RESULT = { open: '<tool_response>\n', close: '\n</tool_response>' }
 export const DEFINITIONS = {
@@ -34,27 +65,18 @@ export function renderChat(
 
 function renderWithTools(chat: ChatTemplate, messages: readonly TemplateMessage[], options: ChatOptions): string {
   const { tools = [], ...others } = options
-  if (tools.length === 0 && !messages.some(({ role, tool_calls }) => role === 'tool' || tool_calls))
-    return chat(messages, others)
+  if (!usesTools(messages, tools)) return chat(messages, others)
   const support = supportOf(chat)
   const called = support.calls
     ? messages
-    : messages.map(({ tool_calls, ...each }) => ({ ...each, content: messageText(chat, { ...each, tool_calls }) }))
+    : messages.map(({ tool_calls, ...each }) => ({ ...each, content: withPlainCalls(each.content, tool_calls) }))
   const answered = support.results ? called : withPlainResults(called)
   if (tools.length === 0) return chat(answered, others)
   return support.definitions ? chat(answered, options) : chat(withPlainDefinitions(answered, tools), others)
 }
 
-export const callSyntaxOf = (chat: ChatTemplate): CallSyntax => supportOf(chat).calls ?? HERMES
-
-export const hasToolSyntax = (chat: ChatTemplate): boolean => supportOf(chat).hasSyntax
-
-/** A message with its calls, as the model would generate it. */
-export function messageText(chat: ChatTemplate, { content, tool_calls: calls }: TemplateMessage): string {
-  if (!calls) return content
-  const syntax = callSyntaxOf(chat)
-  return [content, ...calls.map(call => callText(syntax, call.function))].filter(Boolean).join(syntax.separator)
-}
+const withPlainCalls = (content: string, calls: readonly ToolCall[] = []): string =>
+  [content, ...calls.map(call => callText(HERMES, call.function))].filter(Boolean).join(HERMES.separator)
 
 export function supportOf(chat: ChatTemplate): ToolSupport {
   if (!probed.has(chat)) probed.set(chat, probe(chat))
@@ -63,20 +85,7 @@ export function supportOf(chat: ChatTemplate): ToolSupport {
 
 /** Finds out what a template supports by rendering samples, since templates do not declare it. */
 function probe(chat: ChatTemplate): ToolSupport {
-  const parameters = { type: 'object', properties: { x: { type: 'integer', description: 'x' } }, required: ['x'] }
-  const tools: Tool[] = [
-    { type: 'function', function: { name: 'probed_function', description: 'probed-tool', parameters } },
-  ]
-  const call: ToolCall = {
-    id: 'call00001',
-    type: 'function',
-    function: { name: 'probed_function', arguments: { x: 1 } },
-  }
-  const sample: TemplateMessage[] = [
-    { role: 'user', content: 'Hello' },
-    { role: 'assistant', content: '', tool_calls: [call] },
-    { role: 'tool', content: 'probed-result', tool_call_id: call.id },
-  ]
+  const { messages: sample, tools } = SAMPLE_WITH_TOOLS
   const shows = (count: number, text: string): boolean => {
     try {
       return chat(sample.slice(0, count), { tools }).includes(text)
@@ -85,11 +94,16 @@ function probe(chat: ChatTemplate): ToolSupport {
       return false
     }
   }
-  const calls = CALL_SYNTAXES.find(syntax => shows(3, callText(syntax, call.function)))
+  const known = CALL_SYNTAXES.find(syntax => shows(3, callText(syntax, CALL.function)))
+  const [lists, results] = [shows(1, 'probed-tool'), shows(3, 'probed-result')]
+  const isComplete = lists && results && shows(3, 'probed-argument')
+  const hasSyntax = lists || shows(3, 'probed_function')
+  if (isComplete && (known || chat.source?.jinja.includes(KEEP_OWN_CALLS)))
+    return { definitions: true, calls: true, results: true, syntax: known, isComplete, hasSyntax }
   // The template's instructions must ask for the syntax that answers are held to.
-  const definitions = shows(1, 'probed-tool') && (calls !== undefined || shows(1, '<tool_call>\n{'))
-  const hasSyntax = shows(1, 'probed-tool') || shows(3, 'probed_function')
-  return { definitions, calls, results: definitions && shows(3, 'probed-result'), hasSyntax }
+  const definitions = lists && (known !== undefined || shows(1, '<tool_call>\n{'))
+  const syntax = known ?? HERMES
+  return { definitions, calls: known !== undefined, results: definitions && results, syntax, isComplete, hasSyntax }
 }
 
 /**

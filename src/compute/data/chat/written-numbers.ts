@@ -13,6 +13,8 @@ const MAY_CHANGE = /[:,[]\s*(-0|-?(\d{16}|\d+[.eE]))/
 export const writtenNumber = (text: string): number | string =>
   String(Number(text)) === text ? Number(text) : `${MARK}${text}x`
 
+export const isWrittenNumber = (value: unknown): boolean => typeof value === 'string' && value.startsWith(MARK)
+
 /** Parses JSON like `JSON.parse`, but preserves the spelling of numbers. @throws SyntaxError */
 export function parseAsWritten(json: string): unknown {
   if (!MAY_CHANGE.test(json)) return JSON.parse(json)

@@ -1,5 +1,5 @@
 import type { Tokenizer } from '../tokenizers/tokenizer.ts'
-import type { Example } from './encode-conversation.ts'
+import { type Example, sequencesOf } from './example.ts'
 
 /**
  * Answers whose mean length reaches this many bytes are taken for sentences, which can be right in many ways, rather
@@ -17,13 +17,15 @@ export interface AnswerTokens {
   ends: readonly number[]
 }
 
-/** Returns each run of trained tokens as an answer, with all tokens before it as its prompt. */
-export function answersOf({ tokens, trained }: Example): Answer[] {
-  return trained.flatMap((isTrained, start) => {
-    if (!isTrained || trained[start - 1]) return []
-    const end = trained.indexOf(false, start)
-    return { prompt: tokens.slice(0, start), answer: tokens.slice(start, end < 0 ? undefined : end) }
-  })
+/** Returns each run of trained tokens as an answer, with all tokens before it in its sequence as its prompt. */
+export function answersOf(example: Example): Answer[] {
+  return sequencesOf(example).flatMap(({ tokens, trained }) =>
+    trained.flatMap((isTrained, start) => {
+      if (!isTrained || trained[start - 1]) return []
+      const end = trained.indexOf(false, start)
+      return { prompt: tokens.slice(0, start), answer: tokens.slice(start, end < 0 ? undefined : end) }
+    }),
+  )
 }
 
 export const answerText = ({ tokenizer, ends }: AnswerTokens, tokens: readonly number[]): string =>

@@ -1,13 +1,19 @@
 import type { Batch } from '../../engine/engine.ts'
-import type { Example } from './encode-conversation.ts'
+import { type Example, type Sequence, sequencesOf } from './example.ts'
+
+/** Marks in a batch's `trained` the first token of an example's further sequence, which is never trained. */
+const CUT = -1
 
 /** Puts examples of any lengths into a batch, one after the other without padding. */
 export function exampleBatch(examples: readonly Example[]): Batch {
   return {
     tokens: Int32Array.from(examples.flatMap(({ tokens }) => tokens)),
     trained: Int32Array.from(
-      examples.flatMap(({ trained }) => trained),
-      Number,
+      examples.flatMap(({ trained, cuts = [] }) => {
+        const marks = trained.map(Number)
+        for (const at of cuts) marks[at] = CUT
+        return marks
+      }),
     ),
     sizes: Int32Array.from(examples, ({ tokens }) => tokens.length),
   }
@@ -17,9 +23,11 @@ export function examplesIn({ tokens, trained, sizes }: Batch): Example[] {
   let end = 0
   return Array.from(sizes!, size => {
     end += size
+    const marks = [...trained!.subarray(end - size, end)]
     return {
       tokens: [...tokens!.subarray(end - size, end)],
-      trained: Array.from(trained!.subarray(end - size, end), Boolean),
+      trained: marks.map(mark => mark > 0),
+      ...(marks.includes(CUT) && { cuts: marks.flatMap((mark, at) => (mark === CUT ? at : [])) }),
     }
   })
 }
@@ -34,7 +42,10 @@ export function examplesOf(batch: Batch, context: number): Example[] {
   })
 }
 
+/** Returns the sequences of all of a batch's examples. */
+export const sequencesIn = (batch: Batch): Sequence[] => examplesIn(batch).flatMap(sequencesOf)
+
 /** The tokens that the loss of a batch of examples counts; undefined for other batches. */
 export function trainedTokens({ tokens, trained }: Batch): number[] | undefined {
-  return trained && [...tokens!].filter((_, i) => trained[i])
+  return trained && [...tokens!].filter((_, i) => trained[i]! > 0)
 }

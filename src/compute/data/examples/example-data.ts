@@ -42,7 +42,8 @@ export async function exampleData(
   const set = await ExampleSet.open(found.files, input, init.context)
   let own: ExampleSet | undefined
   try {
-    own = found.validation && (await ExampleSet.open(found.validation, input, init.context))
+    const thinks = set.notes.prompt?.promptTraits?.hasReasoning
+    own = found.validation && (await ExampleSet.open(found.validation, { ...input, thinks }, init.context))
     const seed = splitInit(config, init).random.integer(2 ** 31)
     const split = own ? splitOff(set.hashes(seed), own.hashes(seed)) : holdOut(set.hashes(seed), config.validation)
     const warnings = [...new Set([...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings])]
@@ -146,7 +147,7 @@ function viewOf(
     share: own.length / set.sizes.length,
     lengths: {
       mean: trainTokens / own.length - 1,
-      longest: Math.max(...[set, heldSet].map(({ sizes }) => sizes.reduce((a, b) => Math.max(a, b)))) - 1,
+      longest: Math.max(...[set, heldSet].map(({ lengths }) => lengths.reduce((a, b) => Math.max(a, b)))) - 1,
       mostTrained: Math.max(set.notes.trained!.most, heldSet.notes.trained!.most),
       trainedShare: set.notes.trained!.total / tokens,
     },

@@ -6,13 +6,15 @@ import { tokenisedCorpus } from '../tokens/token-cache.ts'
 import { rehash } from '../tokens/token-hashes.ts'
 import type { TokenisedCorpus, TokenNotes } from '../tokens/token-sequence.ts'
 import { noteWarnings } from '../tokens/tokenise.ts'
-import type { Example } from './encode-conversation.ts'
+import type { Example } from './example.ts'
 import { exampleSource } from './example-source.ts'
 
 /** Tokenised examples, read from the token cache by index. It stores twice each token, plus one if the loss counts it. */
 export class ExampleSet {
   /** The number of tokens in each example. */
   readonly sizes: readonly number[]
+  /** The number of tokens in each example's longest sequence, which is what must fit the context. */
+  readonly lengths: readonly number[]
   readonly notes: TokenNotes
   /** Warnings about the examples that were skipped or shortened. */
   readonly warnings: readonly string[]
@@ -21,6 +23,10 @@ export class ExampleSet {
 
   private constructor(file: TokenisedCorpus, context: number, { longestContext }: TextInput) {
     this.sizes = file.tokens
+    this.lengths = file.tokens.map((size, index) => {
+      const cuts = file.notes.cuts?.[index]
+      return cuts ? Math.max(...[...cuts, size].map((end, i) => end - (cuts[i - 1] ?? 0))) : size
+    })
     this.notes = file.notes
     this.warnings = noteWarnings(file.notes, context, longestContext)
     this.#file = file
@@ -32,11 +38,7 @@ export class ExampleSet {
    * @throws MurmurError `DATA_INVALID`; `CORPUS_TOO_SMALL` if no example is left; see `tokenisedCorpus`
    */
   static async open(files: readonly DataFile[], input: TextInput, context: number): Promise<ExampleSet> {
-    const set = new ExampleSet(
-      await tokenisedCorpus(await exampleSource(files, input, context), input.cache),
-      context,
-      input,
-    )
+    const set = new ExampleSet(await tokenisedCorpus(exampleSource(files, input, context), input.cache), context, input)
     if (set.sizes.length > 0) return set
     set.close()
     throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message: ['No example is left', ...set.warnings].join('. ') })
@@ -50,7 +52,12 @@ export class ExampleSet {
   at(index: number): Example {
     const stored = new Int32Array(this.sizes[index]!)
     this.#file.read(this.#starts[index]!, stored)
-    return { tokens: Array.from(stored, value => value >> 1), trained: Array.from(stored, value => value % 2 === 1) }
+    const cuts = this.notes.cuts?.[index]
+    return {
+      tokens: Array.from(stored, value => value >> 1),
+      trained: Array.from(stored, value => value % 2 === 1),
+      ...(cuts && { cuts }),
+    }
   }
 
   /** Returns a hash for each example, which is equal for equal examples. */

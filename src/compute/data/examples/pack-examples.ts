@@ -1,6 +1,6 @@
 import type { Batch } from '../../engine/engine.ts'
 import type { ExampleLengths } from '../open-data.ts'
-import type { Example } from './encode-conversation.ts'
+import type { Sequence } from './example.ts'
 
 /** Graphs have fixed shapes, so examples are packed into rows of a few sizes. */
 export interface PackShape {
@@ -12,7 +12,7 @@ export interface PackShape {
 export interface Pack {
   shape: PackShape
   /** The pack's examples, in the order of their targets. */
-  examples: readonly Example[]
+  examples: readonly Sequence[]
   /** The inputs of `packedModel`. */
   batch: Batch
   /** The number of tokens that the loss counts. */
@@ -41,18 +41,18 @@ export function packShapes({ longest, mostTrained, trainedShare }: ExampleLength
 }
 
 /** Packs examples into rows by first fit, the longest first. @param most the most examples in a pack */
-export function packExamples(examples: readonly Example[], shapes: readonly PackShape[], most = Infinity): Pack[] {
-  const groups: Example[][] = []
-  const shapeOf = (group: readonly Example[]): PackShape | undefined => {
+export function packExamples(examples: readonly Sequence[], shapes: readonly PackShape[], most = Infinity): Pack[] {
+  const groups: Sequence[][] = []
+  const shapeOf = (group: readonly Sequence[]): PackShape | undefined => {
     const tokens =
       group.reduce((sum, each) => sum + each.tokens.length - 1, 0) - (group.length - 1) * sharedPrefix(group)
     const targets = group.reduce((sum, each) => sum + each.trained.filter(Boolean).length, 0)
     return shapes.find(shape => shape.tokens >= tokens && shape.targets >= targets)
   }
-  const cost = (group: readonly Example[]): number => shapeOf(group)?.tokens ?? Infinity
+  const cost = (group: readonly Sequence[]): number => shapeOf(group)?.tokens ?? Infinity
   for (const example of examples.toSorted((a, b) => b.tokens.length - a.tokens.length)) {
     // Two long rows are cheaper than one of the next size that is mostly padding.
-    const pays = (group: Example[]): boolean =>
+    const pays = (group: Sequence[]): boolean =>
       cost([...group, example]) <= Math.max(SHORT_ROWS.at(-1)!, cost(group) + cost([example]))
     const group = groups.find(each => each.length < most && pays(each))
     if (group) group.push(example)
@@ -62,15 +62,15 @@ export function packExamples(examples: readonly Example[], shapes: readonly Pack
 }
 
 /** Leading tokens that all examples have and that predict nothing, such as a system prompt. They are computed once. */
-export function sharedPrefix(group: readonly Example[]): number {
-  const [{ tokens: first }] = group as [Example]
+export function sharedPrefix(group: readonly Sequence[]): number {
+  const [{ tokens: first }] = group as [Sequence]
   let length = 0
   while (group.every(({ tokens, trained }) => tokens[length] === first[length] && trained[length + 1] === false))
     length++
   return length
 }
 
-function packOf(group: readonly Example[], shape: PackShape): Pack {
+function packOf(group: readonly Sequence[], shape: PackShape): Pack {
   const inputs = new Int32Array(shape.tokens)
   const rows = new Int32Array(shape.targets)
   const targets = new Int32Array(shape.targets)

@@ -1,7 +1,8 @@
+import { usesTools } from '../chat/tool-chat.ts'
 import { withNumbers } from '../chat/written-numbers.ts'
 import type { Conversation } from './read-examples.ts'
-import { hasReasoning } from './reasoning.ts'
-import type { FoundPrompt } from './site-prompt.ts'
+import { trainsReasoning } from './reasoning.ts'
+import type { FoundPrompt, PromptTraits } from './site-prompt.ts'
 
 /** Share of the examples that must agree. */
 const NEARLY_ALL = 0.9
@@ -29,8 +30,8 @@ export class PromptTally {
     const [first] = turns
     if (isRejected || !first) return
     this.#all++
-    this.#uses.hasReasoning ||= turns.some(turn => turn.isTrained && hasReasoning(turn))
-    this.#uses.hasTools ||= tools.length > 0 || turns.some(turn => turn.role === 'tool' || turn.tool_calls)
+    this.#uses.hasReasoning ||= trainsReasoning(turns)
+    this.#uses.hasTools ||= usesTools(turns, tools)
     count(this.#messages, first.role === 'system' ? first.content : this.#system)
     for (const [name, value] of Object.entries(variables)) {
       if (!this.#values.has(name) && this.#values.size < MOST_VALUES) this.#values.set(name, new Map())
@@ -38,7 +39,8 @@ export class PromptTally {
     }
   }
 
-  get found(): FoundPrompt {
+  /** @param trained what the encoder has added to all examples */
+  found(trained: Pick<PromptTraits, 'variables' | 'hasOwnCalls'>): FoundPrompt {
     const common = <Value>(counts: Counts<Value>): Value[] =>
       [...counts].flatMap(([value, times]) => (times >= NEARLY_ALL * this.#all ? [value] : []))
     const variables = Object.fromEntries(
@@ -48,7 +50,11 @@ export class PromptTally {
     const plain = [...this.#messages].filter(([message]) => message === this.#system || message?.trim() === '')
     return {
       systemMessage: shared[0] ?? this.#system,
-      promptTraits: { variables, ...this.#uses },
+      promptTraits: {
+        variables: { ...trained.variables, ...variables },
+        ...this.#uses,
+        ...(this.#uses.hasTools && trained.hasOwnCalls && { hasOwnCalls: true }),
+      },
       messagesDiffer: shared.length === 0 && plain.reduce((sum, [, times]) => sum + times, 0) < this.#all / 2,
     }
   }

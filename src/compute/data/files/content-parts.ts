@@ -4,7 +4,7 @@ import { verdictOf } from './row-marks.ts'
 
 type Values = Readonly<Record<string, unknown>>
 
-/** `false` excludes an answer in the files of axolotl and ms-swift. */
+/** `false` or 0 excludes an answer in the files of axolotl and ms-swift. */
 export const TRAINING_KEYS = ['train', 'training', 'loss']
 
 const isThought = ({ type }: Values): boolean => typeof type === 'string' && /^(reasoning|thinking)(_text)?$/.test(type)

@@ -7,6 +7,7 @@ import { TRAINING_KEYS, withPlainParts } from './content-parts.ts'
 import { fieldFlag, invalidData, type Place } from './invalid-data.ts'
 import type { Columns } from './record-schema.ts'
 import { callsOf, toolsOf } from './record-tools.ts'
+import { verdictOf, wordOf } from './row-marks.ts'
 import { isId } from './unread-columns.ts'
 import { hasParts, instructionParts, plainMessages } from './vertex-records.ts'
 
@@ -225,7 +226,7 @@ function extrasOf(
   { place, onUnread }: Reading & { place: Place },
 ): Pick<Turn, 'isTrained' | 'reasoning_content'> {
   const weight = Number(typeof message.weight === 'string' ? withNumbers(message.weight) : (message.weight ?? 1))
-  const flags = TRAINING_KEYS.filter(key => booleanOf(message[key]) !== undefined)
+  const flags = TRAINING_KEYS.filter(key => wordOf(message[key]) !== '' && verdictOf(message[key]) !== undefined)
   const thought = isAnswer && REASONING_KEYS.find(key => message[key] && typeof message[key] === 'string')
   const read = [...MESSAGE_KEYS, ...flags, thought, (weight === 0 || weight === 1) && 'weight']
   // A result repeats the name of its call.
@@ -234,7 +235,7 @@ function extrasOf(
     if ((value ?? '') !== '' && !read.includes(key) && !isId(key)) onUnread?.(`${key} in messages`)
   return {
     ...(thought && { reasoning_content: textOf(message[thought], thought, place) }),
-    isTrained: isAnswer && weight !== 0 && flags.every(key => booleanOf(message[key])),
+    isTrained: isAnswer && weight !== 0 && flags.every(key => verdictOf(message[key])),
   }
 }
 

@@ -1,6 +1,6 @@
 import { isPersonal } from '../../../core/events/personal-details.ts'
 import { readDocuments } from '../documents/read-documents.ts'
-import { encoderOf } from '../examples/example-source.ts'
+import { exampleEncoder } from '../examples/encode-example.ts'
 import { type Conversation, readExamples } from '../examples/read-examples.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
 import { type Tokenizer, tokenOffsets } from '../tokenizers/tokenizer.ts'
@@ -42,15 +42,15 @@ export async function detailProbes(
   const settings = { ...input.settings, redaction: { ...input.settings.redaction, replace: false } }
   const all = (): AsyncIterable<Occurrence> => occurrences(found, settings, signal)
   const probes = new Map((await commonest(all())).map(value => [value, [] as Probe[]]))
-  const encode = await encoderOf(input, Infinity)
+  const { encode } = await exampleEncoder(found.files, input, Infinity)
   for await (const occurrence of all()) {
     const { text, start, end, example } = occurrence
     const own = probes.get(written(occurrence))
     if (!own || own.length === MOST.places) continue
-    const tokens = example
-      ? encode(example).tokens
-      : [...format.begins, ...tokenizer.encode(text.slice(Math.max(0, start - LEAD), end).toWellFormed())]
-    const probe = probeOf(tokenizer, tokens, written(occurrence), context)
+    const sequences = example
+      ? encode(example).sequences.map(({ tokens }) => tokens)
+      : [[...format.begins, ...tokenizer.encode(text.slice(Math.max(0, start - LEAD), end).toWellFormed())]]
+    const probe = sequences.map(tokens => probeOf(tokenizer, tokens, written(occurrence), context)).find(Boolean)
     if (probe && !own.some(other => other.tokens.join() === probe.tokens.join())) own.push(probe)
   }
   let left = MOST.tokens

@@ -26,6 +26,9 @@ export type Omission =
   | 'shortened'
   | 'rejected'
   | 'reasoning'
+  | 'besideCalls'
+  | 'ownCalls'
+  | 'replacedCalls'
   | 'structure'
   | 'hidden'
   | 'joined'
@@ -48,9 +51,11 @@ export interface TokenNotes extends Partial<Record<Omission, { count: number; fi
   lostClasses?: string[] | undefined
   /** The hash of each example's content. */
   hashes?: number[]
+  /** The `cuts` of the examples that have several sequences, by index. */
+  cuts?: Record<number, readonly number[]>
   /** The length of the documents' or examples' text in UTF-8. */
   bytes: number
-  /** Tokens of examples that the loss counts: in all, and the most in one. */
+  /** Tokens of examples that the loss counts: in all, and the most in one sequence. */
   trained?: { total: number; most: number }
 }
 

@@ -53,8 +53,12 @@ export interface TokenSource {
 export interface TokenSink {
   /** Appends tokens to the current document. @param text the text that the tokens stand for */
   add(tokens: Int32Array, text?: string): Promise<void>
-  /** Ends a document. @param example for an example, how many tokens the loss counts, and the hash of its content */
-  endDocument(example?: { trained: number; hash: number }): void
+  /**
+   * Ends a document.
+   * @param example for an example, how many tokens the loss counts in each sequence, where those begin, and the hash of
+   *   its content
+   */
+  endDocument(example?: { trained: readonly number[]; cuts: readonly number[] | undefined; hash: number }): void
   noteUnread(names: readonly string[]): void
   noteDetail(detail: Detail, place: Place): void
   /** Notes a record that is not trained on as written. @param length the context that the record needs, in tokens */
@@ -92,9 +96,15 @@ export async function tokenise(
       writer.endDocument()
       notes.counts[notes.counts.length - 1]!++
       if (!example) return
-      const { total = 0, most = 0 } = notes.trained ?? {}
-      notes.trained = { total: total + example.trained, most: Math.max(most, example.trained) }
+      for (const count of example.trained) {
+        const { total = 0, most = 0 } = notes.trained ?? {}
+        notes.trained = { total: total + count, most: Math.max(most, count) }
+      }
       notes.hashes ??= []
+      if (example.cuts) {
+        notes.cuts ??= {}
+        notes.cuts[notes.hashes.length] = example.cuts
+      }
       notes.hashes.push(example.hash)
     },
     noteUnread(names) {
@@ -139,11 +149,9 @@ function utf8Length(text: string): number {
  * @param context the context length that examples had to fit
  * @param longestContext the length to which the context can be raised
  */
-export function noteWarnings(
-  { empty, tooLong, shortened, rejected, reasoning, structure, hidden, joined, markers, otherEnd, unread }: TokenNotes,
-  context?: number,
-  longestContext?: number,
-): string[] {
+export function noteWarnings(notes: TokenNotes, context?: number, longestContext?: number): string[] {
+  const { empty, tooLong, shortened, rejected, reasoning, structure, hidden, joined, markers, otherEnd, unread } = notes
+  const { besideCalls, ownCalls, replacedCalls } = notes
   const remedy = (needed: number): string => {
     if (needed <= (longestContext ?? LONGEST_ADVISED)) return `model.context=${needed} would fit all`
     const limit = longestContext === undefined ? '' : `, and the model allows ${longestContext}`
@@ -163,6 +171,12 @@ export function noteWarnings(
       `In ${plural(structure.count, 'example')}, a list or object is read as JSON text (first: ${structure.first}); if it holds alternatives, such as a good and a bad answer, keep only one`,
     reasoning &&
       `The chat template has no place for the reasoning_content of ${plural(reasoning.count, 'example')} (first: ${reasoning.first}); to train on it, put it into the content`,
+    besideCalls &&
+      `The chat template has no place for the text beside a tool call in ${plural(besideCalls.count, 'example')} (first: ${besideCalls.first}), so only the call is trained`,
+    ownCalls &&
+      "Tool calls are trained in the base's own syntax, which murmur's server cannot parse: export the model for llama.cpp or vLLM to use them",
+    replacedCalls &&
+      "The base's chat template cannot write a whole exchange with tools, so calls are trained as JSON in <tool_call> tags: other servers need their Hermes parser",
     hidden &&
       `Read ${plural(hidden.count, 'hidden row')} (first: ${hidden.first}); --set data.hiddenRows=skip leaves them out`,
     joined &&

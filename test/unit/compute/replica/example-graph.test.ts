@@ -1,7 +1,7 @@
 import * as tf from '@tensorflow/tfjs-core'
 import test from 'ava'
 import * as fc from 'fast-check'
-import type { Example } from '../../../../src/compute/data/examples/encode-conversation.ts'
+import { type Example, joinSequences } from '../../../../src/compute/data/examples/example.ts'
 import { exampleBatch } from '../../../../src/compute/data/examples/example-batch.ts'
 import { packExamples, packShapes } from '../../../../src/compute/data/examples/pack-examples.ts'
 import { onnxEngine } from '../../../../src/compute/engine/onnx-engine.ts'
@@ -80,6 +80,24 @@ for (const kind of ['gpt', 'llama'] as const) {
         t.true(relativeError(memory.gradients, way.clip ? expected.clipped : expected.mean) < 1e-4, JSON.stringify(way))
         await graph.release()
       }
+
+      // The sequences of one conversation get one gradient, which is clipped once.
+      const graph = await compileGraph(model, memory, {
+        backend: 'cpu',
+        batchSize: 4,
+        microBatches: 1,
+        packing,
+        clip: 1e-3,
+      })
+      t.true(Math.abs((await graph.lossAndGradients(exampleBatch([joinSequences(examples)]))) - expected.loss) < 1e-5)
+      const scale = 1e-3 / Math.hypot(...expected.mean)
+      t.true(
+        relativeError(
+          memory.gradients,
+          expected.mean.map(value => scale * value),
+        ) < 1e-4,
+      )
+      await graph.release()
     },
   )
 }

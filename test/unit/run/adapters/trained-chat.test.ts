@@ -119,7 +119,7 @@ test('content parts beside tools give the prompt of their text', t => {
   const chat = trained(turns(), { hasTools: true })
   const parts = ['a', 'b'].map(text => ({ type: 'text', text }))
   t.is(chat(conversation(parts), { tools }), chat(conversation('a\nb'), { tools }))
-  t.regex(chat(conversation([{ type: 'image' }]), { tools }), /You can call.*"image"/s)
+  t.regex(chat(conversation([{ type: 'image' }]), { tools }), /You can call.*'image'/s)
 })
 
 test('a Modelfile puts the system message into the last question where the template does, and lacks tools', t => {

@@ -12,6 +12,17 @@ test('renders a conversation up to the beginning of the answer', t => {
   t.is(chat([{ role: 'user', content: ' Hi\n' }]), '<s><|user|>Hi</s>\n<|assistant|>')
 })
 
+test('values, `strip` and the variables of a loop behave as in Python', t => {
+  const variables = { on: true, list: [null, "it's", { a: 1.5 }] }
+  for (const [jinja, expected] of [
+    ['{{ on }} {{ on | string }} {{ none }} {{ "=" ~ list }}', `True True None =[None, "it's", {'a': 1.5}]`],
+    ["{{ '\\n a \\n'.strip('\\n') }}", ' a '],
+    ['{% for i in [1, 2] %}{% if i == 1 %}{% set x = i %}{% endif %}({{ x }}){% endfor %}', '(1)()'],
+    ["{{ ['a', 'b', 'b'] | reject('in', ['a']) | unique(case_sensitive=true) | join }}", 'b'],
+  ] as const)
+    t.is(jinjaChat(jinja, {})([], { variables }), expected)
+})
+
 test('says why a template refuses a conversation', t => {
   const chat = jinjaChat(template, {})
   const refused = t.throws(() => chat([{ role: 'system', content: 'Be kind' }]), { code: 'USAGE' })

@@ -52,7 +52,9 @@ test('an answer does not merge with the last token of its prompt', async t => {
 })
 
 test("a template's refusal names the line", async t => {
-  const strict = templated("{% if messages | length > 2 %}{{ raise_exception('one turn') }}{% endif %}a")
+  const strict = templated(
+    "{% if messages | length > 2 %}{{ raise_exception('one turn') }}{% endif %}{% for m in messages %}{{ m.content }}{% endfor %}",
+  )
   await t.throwsAsync(openFiles(chats(chat('a', 'b'), chat('a', 'b', 'c', 'd')), {}, { format: strict }), {
     code: 'DATA_INVALID',
     message: /chats\.jsonl, line 2: .*one turn/,
