@@ -3,7 +3,7 @@ import type { ChatOptions, ChatTemplate, TemplateMessage, Tool } from '../../src
 import { jinjaChat } from '../../src/compute/data/chat/jinja-chat.ts'
 import { asInLlamaCpp } from '../../src/compute/data/chat/template-defaults.ts'
 import { HARMONY } from '../../src/compute/data/chat/text-format.ts'
-import { renderChat, supportOf } from '../../src/compute/data/chat/tool-chat.ts'
+import { KEEP_OWN_CALLS, renderChat, supportOf } from '../../src/compute/data/chat/tool-chat.ts'
 import { answersOf } from '../../src/compute/data/examples/answers.ts'
 import { ConversationEncoder } from '../../src/compute/data/examples/encode-conversation.ts'
 import type { PromptTraits } from '../../src/compute/data/examples/site-prompt.ts'
@@ -78,7 +78,8 @@ withPython('with each published template, a plain request gets the trained promp
       continue
     }
     const system = renders(base, [SYSTEM, QUESTION]) ? [SYSTEM] : []
-    for (const promptTraits of [PLAIN, WITH_TOOLS]) {
+    const hasOwnCalls = !supportOf(jinjaChat(KEEP_OWN_CALLS + jinja, TOKENS)).syntax
+    for (const promptTraits of [PLAIN, { ...WITH_TOOLS, hasOwnCalls }]) {
       const label = `${name}${promptTraits.hasTools ? ' with tools' : ''}`
       const model = { tokenizer, begins: [], ends: [], chat: base }
       const chat = trainedChat(model, specification, { systemMessage: system[0]?.content, promptTraits })

@@ -57,7 +57,7 @@ test.serial("a run's exports keep the base's sampling settings", async t => {
   t.deepEqual(ggufGeneration(metadata, 'as llama.cpp reads it'), { generation: SAMPLING })
   t.regex(
     readFileSync(join(out, 'a.Modelfile'), 'utf8'),
-    /"""\nPARAMETER temperature 0\.6\n.*PARAMETER repeat_penalty 1\.1\n$/s,
+    /"""\nPARAMETER num_ctx 256\nPARAMETER temperature 0\.6\n.*PARAMETER repeat_penalty 1\.1\n$/s,
   )
 })
 
