@@ -1,5 +1,5 @@
-import { cpSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import test from 'ava'
 import { folderWith, inputs } from '../support/data-files.ts'
 import { filesIn, MockHub, REPOSITORY } from '../support/mock-hub.ts'
@@ -45,6 +45,28 @@ test.serial('an adapter generates as its run does, also as the start of a run wi
     if (weights === 'peft') t.regex(stderr, /another chat template or system message/)
   }
 })
+
+test.serial(
+  "after its base's folder is renamed, an adapter brings the base, and the run goes on by the new name",
+  async t => {
+    cpSync('base', 'before', { recursive: true })
+    const train = (base: string, steps: string) =>
+      murmur('train', '--base', base, ...DATA, '--steps', steps, '-d', 'moved')
+    const baseOf = async (run: string, folder: string): Promise<string> => {
+      await murmurInProcess('export', run, '--peft', folder).ended
+      return JSON.parse(readFileSync(join(folder, 'adapter_config.json'), 'utf8')).base_model_name_or_path
+    }
+    await train('before', '2')
+    renameSync('before', 'after')
+    t.is(await baseOf('moved', 'brings'), join('brings', 'base'))
+    renameSync('brings', 'sent')
+    t.is(await generate('sent'), await generate('moved'))
+    await train('after', '3')
+    t.is(await baseOf('moved-2', 'names'), resolve('after'))
+    await murmurInProcess('export', 'moved-2', '--gguf', 'moved.gguf').ended
+    t.regex(readFileSync('moved.Modelfile', 'utf8'), /^PARAMETER num_ctx \d+$/m)
+  },
+)
 
 test.serial('an adapter in the wrong place, or with other sizes, gets a message that says so', async t => {
   await t.throwsAsync(murmur('train', '--base', 'peft', ...DATA), { message: /found a PEFT adapter.*--weights/ })

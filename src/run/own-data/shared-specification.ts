@@ -30,8 +30,9 @@ export async function sharedSpecification(
 ): Promise<RunSpecification> {
   const names = new Map(history.runs.flatMap(fileNames).map(name => [name, name]))
   const shared = { ...local, data: await sharedData(local, own, history) }
+  const earlier = history.runs.flatMap(run => frozenModels(run).map(({ file }) => file))
   for (const { key, file } of frozenModels(local)) {
-    names.set(file.file, names.get(file.file) ?? (await sharedModelName(file)))
+    names.set(file.file, names.get(file.file) ?? (await sharedModelName(file, earlier)))
     Object.assign(shared, { [key]: { ...file, file: names.get(file.file) } })
   }
   const { data, model } = shared
@@ -57,12 +58,14 @@ function fileNames(specification: RunSpecification): string[] {
 /**
  * Returns the name by which members know a model: its Hub name, or the last segment of its path. The run directory
  * later finds the model's source under that name.
+ * @param earlier the models of the runs that this one may continue. One that has since been moved keeps its name.
  */
-async function sharedModelName(model: ModelFile): Promise<string> {
+async function sharedModelName(model: ModelFile, earlier: readonly ModelFile[]): Promise<string> {
   const cache = new ModelCache()
   const source = await notedSource(cache, model)
-  if (source ? hasHubPrefix(source) : hubNameOf(model.file)) return model.file
-  const file = basename(resolve(model.file))
+  const known = earlier.findLast(({ sha256 }) => sha256 === model.sha256)?.file
+  if (!known && (source ? hasHubPrefix(source) : hubNameOf(model.file))) return model.file
+  const file = known ?? basename(resolve(model.file))
   if (source) await noteSource(cache, { ...model, file, source })
   return file
 }
