@@ -26,7 +26,7 @@ export const FORMAT_VERSIONS = {
   key: 1,
   'model-sources': 1,
   models: 1,
-  'own-data': 5,
+  'own-data': 6,
   'personal-details': 1,
   privacy: 2,
   report: 1,

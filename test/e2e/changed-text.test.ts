@@ -38,6 +38,25 @@ test.serial('a run whose records were read by other rules asks once, and keeps i
   t.like(JSON.parse(readFileSync(record, 'utf8')), { reading: { redaction: { replace: true } } })
 })
 
+test.serial('a run on examples asks once if they now give other tokens, and otherwise not at all', async t => {
+  for (const loss of [false, 0]) {
+    const answers = [{ content: 'No', loss }, { content: 'Yes' }].map(each => ({ role: 'assistant', ...each }))
+    const records = [1, 2, 3, 4].map(i => ({
+      messages: answers.flatMap(each => [{ role: 'user', content: `${i}` }, each]),
+    }))
+    const [directory, run] = [folderWith({}), fileWith('run.yaml', RUN.replace('context: 8', 'context: 16'))]
+    const train = ['train', run, '-d', directory, '--data', fileWith('a.jsonl', jsonl(records)), ...CPU]
+    const id = await interrupted(...train)
+    const record = join(directory, 'own-data.json')
+    writeFileSync(record, JSON.stringify({ ...JSON.parse(readFileSync(record, 'utf8')), version: 5 }))
+    if (loss === 0) {
+      await t.throwsAsync(interrupted(...train), { code: 'ANSWER_NEEDED', message: /other tokens.*--migrate$/ })
+      await interrupted(...train, '--migrate')
+    }
+    t.is(await interrupted(...train), id)
+  }
+})
+
 test.serial('an extension that the user has agreed to is not asked about again', async t => {
   const { train, id } = await begun(fileWith('a.jsonl', jsonl(LINES.map(text => ({ text })))))
   const extension = await interrupted(...train, '--steps', '2000000', '--migrate')

@@ -14,6 +14,7 @@ export async function mayReadOtherText(
   { all, files, validation = [], skipped }: TextFiles,
   isInPlace: boolean,
 ): Promise<boolean> {
+  if (change === 'conversations') return false
   if (change === 'line-ends') {
     // Files were read in place if all of them began like text that needs no decoding.
     const unchecked = [files, validation].filter(set => isInPlace && set.every(file => file.startsVerbatim))

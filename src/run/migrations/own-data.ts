@@ -5,8 +5,9 @@ import { isMapping } from '../../core/settings/merge.ts'
 /**
  * How the text that a run has trained on may differ from what its files give today. Releases up to 0.5.0 read records
  * by other rules, so `any` file may. Up to 0.9.0, only `line-ends` after the start of a plain file stayed as they were.
+ * Up to 0.10.0, the same text could give other tokens in `conversations`, which the other two changes include.
  */
-export const TEXT_CHANGES = ['any', 'line-ends'] as const
+export const TEXT_CHANGES = ['any', 'line-ends', 'conversations'] as const
 
 export type TextChange = (typeof TEXT_CHANGES)[number]
 
@@ -21,7 +22,8 @@ interface Recorded {
  * @param record the record without its version
  */
 export function migrateDataRecord(record: unknown, version: unknown = 1): unknown {
-  if (!isMapping(record) || Number(version) >= 5) return record
+  if (!isMapping(record) || Number(version) >= 6) return record
+  if (version === 5) return { unconfirmed: 'conversations', ...record }
   const hasReader = version !== 4 || (isMapping(record.reading) && record.reading.reader !== undefined)
   // Files that lay in the run directory were left out of the fingerprint, and one of no files says nothing.
   const { fingerprint, ...rest } = record
@@ -38,7 +40,7 @@ export function textChangeOf(record: Recorded | undefined, canonical: string): T
   const { version = 1, data } = JSON.parse(canonical)
   const { paths = [], reader }: { paths?: string[]; reader?: number } = data
   if (!record) return version === 1 && paths.length > 0 && !placeholderContent(paths) ? 'any' : undefined
-  return record.unconfirmed && reader ? 'any' : record.unconfirmed
+  return record.unconfirmed === 'line-ends' && reader ? 'any' : record.unconfirmed
 }
 
 /** Whether a run with a key may have invitations though it has not started, as up to 0.5.0. Its id must then stay. */

@@ -5,6 +5,7 @@ import { answerNeeded } from '../../core/question.ts'
 import { latestPaged } from '../checkpoint/checkpoint.ts'
 import { type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
 import { isFinished } from '../checkpoint/successor.ts'
+import { encodedOtherwise } from '../migrations/changed-conversations.ts'
 import { mayReadOtherText } from '../migrations/changed-text.ts'
 import { type TextChange, textChangeOf } from '../migrations/own-data.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
@@ -38,10 +39,15 @@ async function confirmText(
   if (!change || isAgreed) return undefined
   const { state } = (await latestPaged(checkpoints, { runId: runId(specification) })) ?? {}
   if (!trains || !own.data || (state && !isExtended && isFinished(state, specification))) return change
-  if (!state?.step || !(await readsOtherText(specification, own, change))) return undefined
+  if (!state?.step) return undefined
+  const isOtherText = await readsOtherText(specification, own, change)
+  if (!isOtherText && !(await encodedOtherwise(specification, own))) return undefined
+  const situation = isOtherText
+    ? 'This run began under other rules for reading files. Its data may now give other text, and the model may have trained on what is now held out.'
+    : 'This run began under other rules for chat templates, and its examples now give other tokens: each answer follows the prompt that is served.'
   const preview = `murmur data ${withoutEscapes(own.data.join(' '))} --run ${file}`
   throw answerNeeded({
-    situation: `This run began under other rules for reading files. Its data may now give other text, and the model may have trained on what is now held out. Preview the text with \`${preview}\`.`,
+    situation: `${situation} Preview the text with \`${preview}\`.`,
     question: 'Train on with the text as it is read now?',
     flag: '--migrate',
   })

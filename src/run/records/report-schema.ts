@@ -116,7 +116,12 @@ export const baselineSchema = scoresSchema.omit({ after: true, best: true }).ext
   start: modelHash.optional(),
   systemMessage: z.string().optional(),
   promptTraits: z
-    .object({ variables: z.record(z.string(), z.unknown()), hasReasoning: z.boolean(), hasTools: z.boolean() })
+    .object({
+      variables: z.record(z.string(), z.unknown()),
+      hasReasoning: z.boolean(),
+      hasTools: z.boolean(),
+      hasOwnCalls: z.boolean().optional(),
+    })
     .optional(),
   /** The site's validation loss with the model in best/, if it withholds that from the others. */
   bestLoss: measured.optional().catch(undefined),

@@ -36,13 +36,14 @@ test("an old data record keeps its redaction and its open question when it is wr
     [3, undefined, 'any'],
     [4, 5, 'any'],
     [4, undefined, 'line-ends'],
-    [5, undefined, undefined],
+    [5, undefined, 'conversations'],
+    [6, undefined, undefined],
   ] as const) {
     const directory = folderWith({})
     const path = join(directory, 'own-data.json')
     writeFileSync(path, JSON.stringify({ version, directory, run: 'a', reading: { reader, redaction } }))
     await writeDataRecord(directory, (await readDataRecord(directory, 'a'))!)
-    t.like(JSON.parse(readFileSync(path, 'utf8')), { version: 5, unconfirmed: change, reading: { redaction } })
+    t.like(JSON.parse(readFileSync(path, 'utf8')), { version: 6, unconfirmed: change, reading: { redaction } })
   }
 })
 
