@@ -305,6 +305,8 @@ export interface Contribution {
   period(): number
   /** The steps of a whole run, if the site may take its time over them; else undefined, as under a deadline. */
   pacedSteps?(): number | undefined
+  /** Whether another site has left the run for good, was removed, or has finished. @default none has */
+  hasLeft?(site: PeerId): boolean
   readonly moments: SharedMoments
   /** Whether the run gives all sites the same steps and weight. */
   readonly hasEqualSteps: boolean

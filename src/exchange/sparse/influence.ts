@@ -1,4 +1,5 @@
 import { lowerMedian } from '../../core/math/median.ts'
+import type { Absences } from './absences.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 
 /** The most that a site's weight counts, as a multiple of the median weight. */
@@ -45,15 +46,20 @@ export interface OuterRate {
   retained: number
 }
 
+interface InfluenceComponents extends SparseComponents {
+  sum: SharedSum
+  absences: Pick<Absences, 'outweighing'>
+}
+
 /**
  * Computes how much this site's change counts in the shared model of `sparse` averaging, from the sites' weights and
  * the outer learning rate. That rate is a factor on the weighted mean of the sites' changes.
  */
 export class Influence {
-  readonly #c: SparseComponents & { sum: SharedSum }
+  readonly #c: InfluenceComponents
   readonly #rate: number | 'auto'
 
-  constructor(components: SparseComponents & { sum: SharedSum }, outerLearningRate: number | 'auto') {
+  constructor(components: InfluenceComponents, outerLearningRate: number | 'auto') {
     this.#c = components
     this.#rate = outerLearningRate
   }
@@ -98,11 +104,15 @@ export class Influence {
     }
   }
 
-  /** Returns each site's share of all weights, with this site's first. */
+  /**
+   * Returns each site's share of all weights, with this site's first. A site that is cut off keeps its share, since its
+   * updates are added to the others' when it returns.
+   */
   #shares(): number[] {
-    const { contribution, sites, sum } = this.#c
+    const { contribution, sites, absences, sum } = this.#c
+    const others = [...sites(), ...absences.outweighing]
     const own = contribution?.weight()
-    const claimed = [own ?? 1, ...sites().map(site => (own ? sum.claimsOf(site)?.weight || own : 1))]
+    const claimed = [own ?? 1, ...others.map(site => (own ? sum.claimsOf(site)?.weight || own : 1))]
     const most = WEIGHT_RANGE * lowerMedian(claimed)
     const weights = claimed.map(weight => Math.min(most, weight))
     const total = weights.reduce((all, weight) => all + weight, 0)

@@ -2,6 +2,7 @@ import type { Delivery } from '../../core/events/delivery.ts'
 import type { ProcessorTime } from '../../core/machine/processor-time.ts'
 import { median } from '../../core/math/median.ts'
 import { splitIndexOf } from '../../core/model/shard-layout.ts'
+import { ABSENCE_MS } from './absences.ts'
 import type { Feeds } from './feeds.ts'
 import { LinkPace, type LinkPaceComponents } from './link-pace.ts'
 import type { Range } from './ranges.ts'
@@ -53,9 +54,6 @@ const REVIEW = { steps: 3, ms: 1000, remembered: 5 }
 
 /** A pace that is slower by this factor makes the earlier reviews void. */
 const MUCH_SLOWER = 1.5
-
-/** The milliseconds for which a missing site is expected back. */
-const ABSENCE_MS = 600_000
 
 /** The number of recent steps over which a step's duration is measured. */
 const RECENT = 16

@@ -16,6 +16,7 @@ import type {
   SharedModel,
 } from '../averager.ts'
 import { ExchangeRefused } from '../failure.ts'
+import { Absences } from './absences.ts'
 import { Agreement } from './agreement.ts'
 import { Feeds } from './feeds.ts'
 import { branchesOf, Gaps } from './gaps.ts'
@@ -100,6 +101,7 @@ export class SparseAverager implements Averager, SharedModel {
   readonly #publisher: Publisher
   readonly #inbox: Inbox
   readonly #gaps: Gaps
+  readonly #absences: Absences
   readonly #agreement: Agreement
   readonly #rounded: RoundedModel
   readonly #merged: { sender: MergedSender; receiver: MergedReceiver }
@@ -138,7 +140,8 @@ export class SparseAverager implements Averager, SharedModel {
       return holdings !== undefined && !this.#isForkOf(site, holdings)
     }
     this.#feeds = new Feeds({ ...components, canMerge }, sum, traffic)
-    const influence = new Influence({ ...components, sum }, settings.outerLearningRate)
+    this.#absences = new Absences({ ...components, sum })
+    const influence = new Influence({ ...components, sum, absences: this.#absences }, settings.outerLearningRate)
     const schedule = new Schedule({ ...components, sum, feeds: this.#feeds }, settings.every)
     this.#c = { ...components, sum, traffic, bound, influence, schedule }
     this.hosts = shards.map(({ name }) => name)
@@ -237,10 +240,12 @@ export class SparseAverager implements Averager, SharedModel {
     const { sum, sites, ranges, joining, schedule } = this.#c
     const { bytesPerMs = Infinity } = this.#feeds
     this.#mostSites = Math.max(this.#mostSites, sites().length)
-    // A site that is fetching the model needs all updates since, and so does one whose feed has stalled.
-    if (sites().length === this.#mostSites || joining?.() || this.#feeds.hasBacklog) return
     const passes = Math.max(REPLAYED.passes, REPLAYED.ms / (schedule.stepMs * schedule.period))
     const underWay = passes * ranges.length * (1 + sites().length)
+    // From now on this site counts in full, so its backlog would outweigh the majority if that came back.
+    if (this.#absences.onStep()) sum.store.trim(0, sites().length > 0 ? underWay : 0)
+    // A site that is fetching the model needs all updates since, and so does one whose feed has stalled.
+    if (sites().length === this.#mostSites || joining?.() || this.#feeds.hasBacklog) return
     sum.store.trim(Math.max(sum.values.byteLength, REPLAYED.ms * bytesPerMs), underWay)
   }
 

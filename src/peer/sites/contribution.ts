@@ -39,6 +39,10 @@ export function contributionOf(
     furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
     period: () => Math.max(1, Math.floor(plan().stepsPerRun / LEAST_EXCHANGES)),
     pacedSteps: () => (plan().pace.mode === 'paced' ? plan().stepsPerRun : undefined),
+    hasLeft(peer) {
+      const site = progress().roster.get(peer)
+      return Boolean(site?.gone ?? site?.hasFinished)
+    },
     // The hosts of a later stage or slice make as many steps as they get calls.
     hasEqualSteps: run.steps !== undefined && run.sites?.weights === 'equal' && !(run.stages ?? run.slices),
     get isCoordinated() {
