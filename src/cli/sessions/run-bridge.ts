@@ -203,6 +203,7 @@ export async function runBridge(
             run,
             directory,
             invitation: invitations[0] ?? null,
+            round: specification.round ?? 1,
             ...(deadline && { deadline }),
           })
           await hooks.onListening(where)

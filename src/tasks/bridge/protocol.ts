@@ -4,6 +4,7 @@ import type { GradientNorms, StepScaling } from '../../core/model/step-scaling.t
 import type { Moments, SparseCall } from '../../core/vectors/parameters.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import { classesSchema, fingerprintSchema, type LoopNews, readingsSchema } from '../../peer/member/vitals.ts'
+import { loggedSchema } from '../../run/records/report-schema.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The messages between a peer and the program that started it: docs/reference/external-trainers.md.
@@ -88,6 +89,8 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('follow-steps') }),
   z.object({ type: z.literal('lengthens'), lengthens: z.boolean(), steps: count.optional() }),
   z.object({ type: z.literal('classes'), classes: classesSchema }),
+  z.object({ type: z.literal('logged'), logged: loggedSchema }),
+  z.object({ type: z.literal('validated'), step: count, loss: z.number(), metrics: z.record(z.string(), z.number()) }),
   z.object({ type: z.literal('private') }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
@@ -124,7 +127,7 @@ export interface OptimizerNews {
 export type PeerMessage =
   | (PeerRequest & { id: number })
   | { type: 'specification'; specification: RunSpecification }
-  | { type: 'listening'; run: string; directory: string; invitation: string | null; deadline?: true }
+  | { type: 'listening'; run: string; directory: string; invitation: string | null; round: number; deadline?: true }
   | { type: 'fixed'; data: Record<string, string> }
   | { type: 'ready'; step: number; gradients?: true; sparse?: true; pairwise?: true; secure?: true }
   | ({ type: 'model'; id: number; step?: number } & OptimizerNews)

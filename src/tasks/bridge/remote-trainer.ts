@@ -371,6 +371,12 @@ export class RemoteTrainer implements ExternalTrainer {
         case 'classes':
           this.#note({ classes: message.classes })
           break
+        case 'logged':
+          this.#note({ logged: message.logged })
+          break
+        case 'validated':
+          this.#note({ validation: { step: message.step, loss: message.loss, metrics: message.metrics } })
+          break
         case 'private':
           this.#note({ isPrivate: true })
           break
