@@ -44,6 +44,7 @@ withKubernetes('the chart installs, and its pods train, survive an eviction, ser
   const installed = await plane.run('helm', 'get', 'manifest', 'site')
   t.regex(installed, /--announce=https:\/\/relay\.example\.org/)
   t.regex(installed, /"--threads=3"/)
+  t.regex(installed, /backoffLimit: 6\n/)
   t.regex(await plane.run('kubectl', 'get', 'ingress/site-bootstrap'), /relay\.example\.org/)
 
   const services = { 'lab-bootstrap': 'boot', 'lab-serving': 'boot', 'lab-dashboard': 'u3' } as const

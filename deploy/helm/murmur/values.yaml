@@ -1,3 +1,6 @@
+# The chart assumes IPv4. Its volumes outlive the release, so this serves a run that was trained from scratch:
+#   --set training.peers=0,dataClaim=<release>-peer-0,serving.model=/srv/data/run
+
 # Required: your build of deploy/Containerfile, with its tag.
 image: ""
 imagePullSecrets: []
@@ -40,11 +43,15 @@ training:
   join: false
   # Further options of `murmur start` or `murmur join`. Settings of the run belong in `run`.
   args: []
-  # How long a peer waits for the others before its pod fails, and its Job starts another.
-  waitTimeout: 10m
+  # How long a peer waits for the others, such as pods in a queue for GPUs, before its own pod fails. It is long,
+  # because the next pod has to queue again.
+  waitTimeout: 12h
+  # How often a Job replaces a failed pod. Evictions do not count.
+  retries: 6
   storage: 10Gi
   # Time for the last checkpoint.
   terminationGracePeriodSeconds: 120
+  # NVIDIA GPUs. They need the CUDA image, and on k3s the runtime class `nvidia`.
   gpus: 0
   runtimeClassName: ""
   nodeSelector: {}
@@ -53,6 +60,7 @@ training:
   resources:
     requests: { cpu: "1", memory: 2Gi }
 
+# An observer. It reads the data and the base once, to compute the run's id.
 dashboard:
   enabled: true
   resources:
@@ -65,7 +73,7 @@ serving:
   args: []
   # With autoscaling, the minimum.
   replicas: 1
-  # Needs Prometheus, and prometheus-adapter with deploy/helm/prometheus-adapter.yaml.
+  # Needs a Prometheus that honours prometheus.io/scrape, and prometheus-adapter with deploy/helm/prometheus-adapter.yaml.
   autoscaling:
     enabled: false
     maxReplicas: 8

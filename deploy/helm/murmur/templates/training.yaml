@@ -20,13 +20,19 @@ metadata: {{- include "murmur.metadata" $pod | nindent 2 }}
 spec:
   # Never two writers on one volume.
   podReplacementPolicy: Failed
+  # A pod that gives up waiting for the others counts, so that no GPU is held for ever when one of them has failed.
+  backoffLimit: {{ $training.retries }}
   podFailurePolicy:
     rules:
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
-      # Another pod can neither answer a question (38) nor bring a lost site into the saved model (39).
+      # Another pod mends no wrong option, setting, data, model or invitation. It can neither answer a question (38) nor
+      # bring a lost site into the saved model (39). docs/reference/exit-codes.md has all codes.
       - action: FailJob
-        onExitCodes: {containerName: peer, operator: In, values: [38, 39]}
+        onExitCodes:
+          containerName: peer
+          operator: In
+          values: [2, 3, 10, 11, 12, 13, 15, 16, 18, 20, 23, 28, 34, 35, 36, 37, 38, 39, 41]
   template:
     metadata:
       labels: {{- include "murmur.labels" $pod | nindent 8 }}
