@@ -102,7 +102,7 @@ def test_a_retry_with_a_smaller_batch_goes_on_in_its_run_under_the_first_invitat
 
 @pytest.mark.parametrize("invitation", [None, "an invitation"])
 def test_a_callback_leaves_its_directory_only_for_another_training_after_the_end(invitation, monkeypatch):
-    def swarm(model, optimizer, run, options):
+    def swarm(model, optimizer, run, options, framework):
         directory = options.get("directory") or object()
         training, plan = SimpleNamespace(model=model, directory=directory), {"steps": options["total_steps"]}
         return SimpleNamespace(directory=directory, result=None, _training=training, _plan=plan)
@@ -112,9 +112,9 @@ def test_a_callback_leaves_its_directory_only_for_another_training_after_the_end
 
     def stays(result, second, steps):
         joining = _joining.Joining(invitation, None, {})
-        first = joining.open(model, [], {"total_steps": 4})
+        first = joining.open(model, [], {"total_steps": 4}, None)
         first.result = result
-        return joining.open(second, [], {"total_steps": steps}).directory == first.directory
+        return joining.open(second, [], {"total_steps": steps}, None).directory == first.directory
 
     assert stays(None, network(), 4)
     assert stays("ended", model, 8)

@@ -50,7 +50,7 @@ def with_trainer(model, *invitation, stops_early=False, **options):
     args = TrainingArguments(
         "out", max_steps=STEPS, save_steps=2, learning_rate=RATE, use_cpu=True, report_to="none", **best
     )
-    callback = murmur_mesh.MurmurCallback(*invitation, **options)
+    callback = murmur_mesh.MurmurCallback(*invitation, evaluate=None, **options)
     trainer = Trainer(model, args, train_dataset=DATA, eval_dataset=DATA, callbacks=[callback, Stop()])
     try:
         with pytest.warns(murmur_mesh.MurmurWarning, match="load_best_model_at_end"):

@@ -26,7 +26,8 @@ GUIDES = Path(__file__).parents[2] / "docs/guides"
 BLOCK = re.compile(r"^((?:<!--.*-->\n)*)```python\n([\s\S]*?)^```$", re.MULTILINE)
 
 # A word that only this block has. Each is run by one of the tests below.
-KNOWN = ["swarm.batches", "swapped", "compare", "SFTTrainer", "lightning", "def evaluate", "make_private"]
+KNOWN = ["swarm.batches", "compare", "SFTTrainer", "lightning", "def evaluate", "make_private"]
+KNOWN += ["DPOTrainer", "GRPOTrainer", "SentenceTransformerTrainer"]  # in test_trl.py
 
 INPUTS = torch.randn(40, 8, generator=torch.Generator().manual_seed(0))
 LABELS = (INPUTS[:, 0] > 0).long()
@@ -104,8 +105,8 @@ def test_metrics_a_swap_and_the_comparison():
         for _ in swarm.batches([None]):
             swarm.step(step(model, optimizer))
             if swarm.steps == 5:
-                ema = SimpleNamespace(average_parameters=average_parameters)
-                run("swapped", swarm=swarm, model=model, ema=ema, validate=order.append)
+                with swarm.swapped(), average_parameters():
+                    order.append(model)
     assert order == ["in", model, "out"]
 
     def train(model, steps):

@@ -11,6 +11,7 @@ from support import LOCAL, network, shift, train_step, vector
 
 import murmur_mesh
 from murmur_mesh._swarm.training import Training
+from murmur_mesh._swarm.turns import Turns
 
 KINDS = ["AdamW", "NAdam", "RAdam", "Adamax", "Adagrad", "Adadelta", "Adafactor", "RMSprop", "Rprop", "ASGD", "SGD"]
 
@@ -87,3 +88,48 @@ def test_a_schedule_free_optimizer_stops_in_its_first_step():
     swarm = murmur_mesh.start(model, optimizer, **LOCAL)
     with pytest.raises(murmur_mesh.MurmurError, match="SGD is schedule-free"), swarm:
         swarm.step(train_step(model, optimizer))
+
+
+def hand_over(kind, monkeypatch):
+    """Gives a new optimizer the moments of a trained one as the peer does. Returns both optimizers' next changes."""
+    sites = []
+    monkeypatch.setattr("murmur_mesh._tensors.parameters.PIECE_VALUES", 1000)  # pieces end inside blocks
+    for steps in 30, 0:
+        torch.manual_seed(0)
+        model = torch.nn.Sequential(torch.nn.Linear(8, 600), torch.nn.Linear(600, 1))
+        training = Training(model, optimizer := kind(model.parameters(), weight_decay=0), {}, Path.cwd)
+        training.moments.shows_quantized = True
+        for _ in range(steps):
+            train_step(model, optimizer)
+        sites.append((model, optimizer, training))
+    (_, _, sender), (late, _, receiver) = sites
+    late.load_state_dict(sender.model.state_dict())
+    for moment in "second", "first":
+        receiver.moments.mix(moment, 0, sender.moments.read(moment, 0, sender.parameters.length), 1)
+    (turns := Turns(receiver)).known = {"listening": {"directory": "."}}
+    turns._follow({"momentSteps": 30})
+    receiver.moments.commit()
+    changes = []
+    for model, optimizer, training in sites:
+        before = model[0].weight.detach().clone()
+        torch.manual_seed(1)
+        train_step(model, optimizer)
+        changes.append(model[0].weight.detach() - before)
+        training.unhook()
+    return changes
+
+
+def test_a_late_8_bit_optimizer_steps_as_the_others_do(monkeypatch):
+    import bitsandbytes
+
+    theirs, own = hand_over(bitsandbytes.optim.AdamW8bit, monkeypatch)
+    assert (own - theirs).norm() < 0.05 * theirs.norm()
+
+
+def test_moments_that_cannot_travel_start_afresh_with_a_warning(monkeypatch):
+    import bitsandbytes
+
+    monkeypatch.setattr("murmur_mesh._tensors.quantized.BLOCK", 7)  # stands for a form that is not known
+    with pytest.warns(murmur_mesh.MurmurWarning, match="steps will differ"):
+        _, own = hand_over(bitsandbytes.optim.AdamW8bit, monkeypatch)
+    assert own.abs().max() == pytest.approx(1e-3, rel=0.01)  # Adam's first step

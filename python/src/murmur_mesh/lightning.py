@@ -22,10 +22,13 @@ from ._frameworks.joining import (
     saved_in,
     vote_to_stop,
 )
+from ._frameworks.lightning_validation import LightningValidation
+from ._frameworks.metrics import LoggedMetrics, tell_validation
 from ._loop.batches import Batches
 from ._loop.declared import Schedule, advance
 from ._model.tokenizer import find_tokenizer
 from ._swarm.swarm import Options, Swarm
+from ._swarm.training import Framework
 from ._tensors.transfer import number
 
 # The two distributions have classes of their own, and each refuses the other's.
@@ -56,6 +59,8 @@ class MurmurCallback(pl.Callback):
         self._total = self._first_estimate = self._estimate = self._epoch_steps = math.inf
         self._schedules: list[Schedule] = []
         self._missing: SiteMissing | None = None
+        self._validation: LightningValidation | None = None
+        self._logged: LoggedMetrics | None = None
 
     def state_dict(self) -> dict[str, Any]:
         # With several optimizers, Lightning's own count is a multiple of it.
@@ -81,7 +86,11 @@ class MurmurCallback(pl.Callback):
         defaults["tokenizer"] = find_tokenizer(module, getattr(trainer, "datamodule", None), collate)
         if self._total < math.inf:
             defaults |= {"total_steps": int(self._total), "skip_steps": True}
-        self.swarm = self._resources.enter_context(self._joining.open(module, trainer.optimizers, defaults))
+        validation = LightningValidation(trainer, pl.Callback) if trainer.enable_validation else None
+        opened = self._joining.open(module, trainer.optimizers, defaults, Framework(validation))
+        self.swarm = self._resources.enter_context(opened)
+        self._validation = validation if self.swarm._training.validates_by_default else None
+        self._logged = LoggedMetrics(self.swarm)
         self._is_open, self._shifts = True, self.swarm._connection.may_repeat_sums
         self.swarm._turns.while_waiting = partial(_exit_on_sigterm, trainer)
         schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
@@ -123,6 +132,8 @@ class MurmurCallback(pl.Callback):
         loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
         self.swarm.step(math.nan if loss is None else number(loss) * trainer.accumulate_grad_batches)
         self._follow_plan(self.swarm, trainer)
+        if self._logged:
+            self._logged.add(trainer._logger_connector.metrics["callback"])
         # Lightning does not know of the steps that a resumed or late site has skipped.
         is_moved = self._stops_early or self.swarm._turns.moves > 0
         is_due = (is_moved and self.swarm.steps >= self.swarm._agreement.total) or self._is_called_off(self.swarm)
@@ -132,6 +143,10 @@ class MurmurCallback(pl.Callback):
         if is_due or is_last_batch or 0 < trainer.max_steps <= trainer.global_step:
             self._close()  # before the last validation and checkpoint
             trainer.should_stop |= is_due
+
+    def on_validation_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        if self.swarm and self._is_open and self._validation and (own := self._validation.of_own()):
+            tell_validation(self.swarm, own)
 
     def on_train_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         self._close()
@@ -214,6 +229,8 @@ class MurmurCallback(pl.Callback):
     def _close(self) -> None:
         if self.swarm and self._is_open:
             self._is_open = False
+            if self._logged:
+                self._logged.tell()
             self._missing = close_for_now(self._resources)
             self._final = FinalWeights(self.swarm)
 

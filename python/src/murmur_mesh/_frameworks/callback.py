@@ -6,7 +6,7 @@ import os
 import threading
 import weakref
 from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import Any
 
 import torch
@@ -20,9 +20,13 @@ from .._base.hook import Hook
 from .._loop.declared import Schedule, advance
 from .._model.tokenizer import find_tokenizer
 from .._swarm.swarm import Options, Swarm
+from .._swarm.training import Framework
 from .._tensors.sharding import unsupported
 from .._tensors.transfer import number
 from .joining import FinalWeights, Joining, close_for_now, examples_of, other_batches, saved_in, vote_to_stop
+from .metrics import LoggedMetrics, tell_validation
+from .references import find_reference
+from .trainer_validation import TrainerValidation
 
 
 class MurmurCallback(TrainerCallback):
@@ -40,6 +44,10 @@ class MurmurCallback(TrainerCallback):
         self._final: FinalWeights | None = None
         self._recording = ExitStack()  # apart from the resources, which must not keep the trainer alive
         self._logged_loss = math.nan
+        self._logged: LoggedMetrics | None = None
+        # TRL collects a list of values for each metric until it logs. `_read` holds each list, and its length then.
+        self._collected: Mapping[str, Mapping[str, list[float]]] = {}
+        self._read: dict[str, tuple[list[float], int]] = {}
         self._tokens = 0
         self._schedule: Schedule | None = None
         self._epochs = 0
@@ -50,24 +58,29 @@ class MurmurCallback(TrainerCallback):
     ) -> None:
         if args.deepspeed:
             raise unsupported("DeepSpeed")
-        if args.load_best_model_at_end:
-            warn(
-                "load_best_model_at_end would drop what other sites taught since that checkpoint, so train() ends with "
-                "the swarm's common model; trainer.state.best_model_checkpoint still names this site's best checkpoint"
-            )
         _abandon(self._resources, os.getpid())
         model, trainer = kwargs["model"], _calling_trainer()
         defaults: Options = {"step": state.global_step or None, "total_steps": state.max_steps, "skip_steps": True}
         defaults["examples"] = examples_of(kwargs.get("train_dataloader"))
         defaults["tokenizer"] = find_tokenizer(kwargs.get("processing_class"), getattr(trainer, "data_collator", None))
-        self.swarm = self._resources.enter_context(self._joining.open(model, kwargs["optimizer"], defaults))
-        self._is_open, self._tokens = True, 0
+        validation = TrainerValidation.of(trainer)
+        reference = find_reference(trainer, model, is_untrained=not (state.global_step or self.swarm))
+        opened = self._joining.open(model, kwargs["optimizer"], defaults, Framework(validation, reference))
+        self.swarm = self._resources.enter_context(opened)
+        self._is_open, self._tokens, self._logged, self._read = True, 0, LoggedMetrics(self.swarm), {}
+        if args.load_best_model_at_end and not self.swarm._training.evaluates:
+            warn(
+                "This site shares no validation, so train() ends with the swarm's final model despite "
+                "load_best_model_at_end; trainer.state.best_model_checkpoint still names this site's best checkpoint"
+            )
         # Trainer tells no callback of an exception, and an open swarm would keep the model on its device.
         weakref.finalize(self, _abandon, self._resources, os.getpid()).atexit = False
         self._take_place(self.swarm, state, trainer, kwargs["lr_scheduler"], kwargs.get("train_dataloader"))
         if trainer:
             self._record_losses(trainer)
             self._clip_through(self.swarm, trainer)
+            if validation and self.swarm._training.validates_by_default:
+                self._record_validations(self.swarm, trainer, validation)
             self._add_epochs(trainer)
             handler = trainer.callback_handler
             handler.callbacks = [*(each for each in handler.callbacks if type(each) is not _Vote), _Vote(self.swarm)]
@@ -82,6 +95,7 @@ class MurmurCallback(TrainerCallback):
         assert self.swarm
         self.swarm.step(sum(map(number, self._losses)) if self._losses else self._logged_loss, self._tokens)
         self._losses, self._tokens = [], 0
+        self._read_collected()
         agreement = self.swarm._agreement
         if self._follows_plan:
             control.should_training_stop &= not state.max_steps <= state.global_step < agreement.total
@@ -107,6 +121,8 @@ class MurmurCallback(TrainerCallback):
 
     def on_log(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         self._logged_loss = float(kwargs["logs"].get("loss", self._logged_loss))
+        if self._logged and self._is_open and not self._collected:
+            self._logged.add({name: value for name, value in kwargs["logs"].items() if not name.startswith("eval")})
 
     def on_train_end(
         self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
@@ -128,6 +144,8 @@ class MurmurCallback(TrainerCallback):
             return
         self._is_open = False
         self._recording.close()
+        if self._logged:
+            self._logged.tell()
         self._missing = close_for_now(self._resources)
         self._final = FinalWeights(self.swarm)
         control.should_save |= args.save_strategy in ("steps", "epoch")
@@ -177,6 +195,8 @@ class MurmurCallback(TrainerCallback):
         """Callbacks see the loss only when it is logged, and the model's own is not the one that DPO minimizes."""
         self._recording.close()
         self._losses, training_step = [], trainer.training_step
+        collected = getattr(trainer, "_metrics", None)
+        self._collected = collected if isinstance(collected, Mapping) and "train" in collected else {}
 
         def recorded(*args: Any, **kwargs: Any) -> torch.Tensor:
             self._losses.append(training_step(*args, **kwargs))  # this batch's share of the step's loss
@@ -184,6 +204,31 @@ class MurmurCallback(TrainerCallback):
 
         vars(trainer)["training_step"] = recorded
         self._recording.callback(setattr, trainer, "training_step", training_step)
+
+    def _read_collected(self) -> None:
+        """A trainer logs only every few steps, and for the last time when the run is over."""
+        if not (self._logged and self._collected):
+            return
+        new = {}
+        for name, values in self._collected["train"].items():
+            earlier, length = self._read.get(name, (None, 0))
+            if fresh := values[length if earlier is values else 0 :]:
+                new[name] = sum(fresh) / len(fresh)
+            self._read[name] = values, len(values)
+        self._logged.add(new)
+
+    def _record_validations(self, swarm: Swarm, trainer: Trainer, validation: TrainerValidation) -> None:
+        """Only those of `eval_strategy` count. A callback may call `trainer.evaluate` with other data."""
+        evaluate = trainer._evaluate
+
+        def recorded(*args: Any, **kwargs: Any) -> dict[str, float]:
+            metrics = evaluate(*args, **kwargs)
+            with suppress(MurmurError):  # it has no loss, of which the peer's evaluations warn
+                tell_validation(swarm, validation.evaluation(metrics))
+            return metrics
+
+        vars(trainer)["_evaluate"] = recorded
+        self._recording.callback(setattr, trainer, "_evaluate", evaluate)
 
     def _shift_batches(self, swarm: Swarm, trainer: Trainer | None, loader: Any) -> None:
         if trainer is None or not hasattr(trainer, "get_batch_samples"):

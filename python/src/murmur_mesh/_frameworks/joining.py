@@ -14,6 +14,7 @@ from .._loop.batches import Batches
 from .._loop.optimizer import Optimizers
 from .._model.model import unwrap
 from .._swarm.swarm import Options, Swarm
+from .._swarm.training import Framework
 
 
 @dataclass
@@ -28,7 +29,7 @@ class Joining:
         if self.invitation is not None and self.settings:
             raise MurmurError("Only the peer that starts a run chooses its settings")
 
-    def open(self, model: nn.Module, optimizer: Optimizers, defaults: Options) -> Swarm:
+    def open(self, model: nn.Module, optimizer: Optimizers, defaults: Options, framework: Framework) -> Swarm:
         """A further call, as after `auto_find_batch_size` has run out of memory, resumes from the same directory."""
         options = defaults | self.options
         if self._directory and not self._is_other_training(model, options):
@@ -36,7 +37,7 @@ class Joining:
         self._last = None
         run = {"settings": dict(self.settings or {})} if self.invitation is None else {"invitation": self.invitation}
         # A framework counts its steps itself, and cannot repeat any.
-        self._last = swarm = Swarm(model, optimizer, {**run, "rewinds": False}, options)
+        self._last = swarm = Swarm(model, optimizer, {**run, "rewinds": False}, options, framework)
         self._directory = swarm._training.directory
         return swarm
 

@@ -61,6 +61,14 @@ def make_state(optimizer: Optimizer, steps: int) -> None:
             _fill(state, "step", steps)
 
 
+def restart(optimizer: Optimizer, parameters: set[Tensor]) -> bool:
+    """Empty moments need the bias correction of a first step. Returns whether any of these parameters counts steps."""
+    counting = [state for value in parameters if "step" in (state := optimizer.state.get(value, {}))]
+    for state in counting:
+        _fill(state, "step", 0)
+    return bool(counting)
+
+
 def stored(optimizer: Optimizer, copies: WeightCopies) -> dict[str, Any]:
     """A copy of the weights is stored as its distance from them, since the site may resume with a newer model."""
     state: dict[int, Any] = dict(optimizer.state_dict()["state"])

@@ -4,7 +4,7 @@ import hashlib
 import json
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Set
 from typing import Any
 
 import numpy as np
@@ -30,8 +30,12 @@ MOST_PATTERNS = 6
 class Frozen:
     """All ranks make the same calls."""
 
-    def __init__(self, model: nn.Module, entries: list[Entry], roles: Roles, site: Site) -> None:
+    def __init__(
+        self, model: nn.Module, entries: list[Entry], roles: Roles, site: Site, *, apart: Set[Tensor] = frozenset()
+    ) -> None:
+        """`apart` are frozen weights that the shared model does not compute with, such as a reference adapter."""
         self._model, self._entries, self._roles, self._site = model, entries, roles, site
+        self._apart = [value for value in model.parameters() if value in apart]
         self._averaged = {entry: entry.get().shape for entry in entries if entry.role in ("trained", "statistic")}
         # Sites that have quantized a base differently hold other tensors, and their fingerprints are not compared.
         self._names = sorted(self._rest()) if is_opaque(model) else []
@@ -99,7 +103,7 @@ class Frozen:
 
     def _rest(self) -> dict[str, Tensor]:
         known = {_address(entry.get()) for entry in self._entries if entry.role != "constant"}
-        known |= set(map(_address, unused_parameters(self._model)))
+        known |= set(map(_address, (*unused_parameters(self._model), *self._apart)))
         rest = {}
         for name, value in named_tensors(self._model):
             is_counter = value.dim() == 0 and not value.is_floating_point()

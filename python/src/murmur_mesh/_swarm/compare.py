@@ -46,7 +46,9 @@ def compare(
     """Compares a finished run's model with training alone, prints the result, and adds it to `murmur report`.
 
     `build()` returns the starting model, and `train(model, steps)` is your loop without the swarm. `scores(model)`
-    returns one number for each held-out example, always in the same order.
+    returns one number for each held-out example, always in the same order. For errors or losses, pass
+    `lower_is_better`. The `personal` model is the joint one after another tenth of the steps on this site's data. A
+    gain counts if its paired 95% interval excludes zero.
     """
     folder = Path(directory).expanduser()
     try:

@@ -79,7 +79,9 @@ class Connection:
         if self._optimizer:
             training.frozen.warn_of_held(self._optimizer.updated)
         training.requests.connect()
-        trainer = training.describe() | {"plan": self._plan | {"rewinds": run.get("rewinds", True)}}
+        trainer = training.describe(is_joiner=self.is_joiner) | {
+            "plan": self._plan | {"rewinds": run.get("rewinds", True)}
+        }
         self.is_new = is_new = not any(directory.glob("checkpoints/*.safetensors"))
         trainer["plan"]["resumes"] = not is_new and step is None
         # A joiner at step 0 takes the swarm's parameters in any case.
@@ -95,6 +97,8 @@ class Connection:
             self.tell({"type": "private"})
         self.tell({"type": "fingerprint", "fingerprint": training.frozen.fingerprint(is_final=False)})
         self.wait(Session.has_joined)
+        if training.reference:
+            training.reference.settle(self._turns.known["listening"], step=self.steps)
         self._script.begin()
         training.pending.settle(self._turns.directory, is_final=True)
         fixed = self._site.share(self.session.fixed if self.session else {})

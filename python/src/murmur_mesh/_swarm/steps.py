@@ -67,6 +67,7 @@ class Steps:
             watched.after_update = self._after_update
             if turns.known["ready"].get("gradients"):
                 watched.average = self._average
+                training.moments.shows_quantized = True
 
     def add_batch(self, loss: Number, tokens: int) -> None:
         self._accumulated.add(loss, tokens)

@@ -28,7 +28,7 @@ from .._tensors.transfer import number
 from .agreement import Agreement
 from .run_connection import Connection
 from .steps import Steps
-from .training import Training
+from .training import Framework, Training
 from .turns import Turns
 
 # The whole model is looked over in the first calls of `step`, and then after so many.
@@ -59,14 +59,20 @@ class Swarm:
     """This site's place in a run. `start` and `join` return one; use it in a `with` block, or call `close`."""
 
     def __init__(
-        self, model: nn.Module, optimizer: Optimizers | None, run: Mapping[str, object], options: Options
+        self,
+        model: nn.Module,
+        optimizer: Optimizers | None,
+        run: Mapping[str, object],
+        options: Options,
+        framework: Framework | None = None,
     ) -> None:
         self._may_follow = options.get("skip_steps", True)
         self._plan = take_plan(options)
         own_steps = options.pop("own_steps", False)
         self._script = script = ScriptRun(model, optimizer, run, self._plan, options)
         try:
-            self._training = training = Training(model, optimizer, options, partial(script.choose, options))
+            choose = partial(script.choose, options)
+            self._training = training = Training(model, optimizer, options, choose, framework)
         except BaseException:
             script.close()
             raise

@@ -3,6 +3,7 @@
 import zlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -19,10 +20,11 @@ from .._loop.evaluation import Evaluation, checked
 from .._loop.optimizer import Optimizers, WatchedOptimizer
 from .._loop.options import Options
 from .._loop.privacy import Privacy
+from .._loop.reference import Anchor, Reference
 from .._loop.reloads import Reloads
 from .._loop.vitals import Vitals
 from .._model.frozen import Frozen
-from .._model.model import announcement, meanings, model_entries, unwrap, vector_entries
+from .._model.model import WRAPPERS, announcement, meanings, model_entries, unwrap, vector_entries
 from .._model.roles import Roles
 from .._model.settings import base_config
 from .._model.tokenizer import describe_tokenizer
@@ -36,17 +38,34 @@ from .._tensors.ranks import Site
 from .._tensors.sharding import sharded_modules
 
 
+@dataclass(frozen=True)
+class Framework:
+    """What a callback has found in its trainer."""
+
+    evaluate: Callable[[], Evaluation] | None = None
+    """The trainer's own validation, which serves unless the script passes `evaluate`."""
+    reference: Anchor | None = None
+
+
 class Training:
     """Takes its own keywords out of `options`; the rest are the peer's. All ranks make the same calls."""
 
     def __init__(
-        self, model: nn.Module, optimizer: Optimizers | None, options: Options, choose_directory: Callable[[], Path]
+        self,
+        model: nn.Module,
+        optimizer: Optimizers | None,
+        options: Options,
+        choose_directory: Callable[[], Path],
+        framework: Framework | None = None,
     ) -> None:
         self.model = unwrap(model)
         self._sharded = sharded_modules(self.model)
         self.reshard()
         roles = Roles(options.pop("local", ()), options.pop("roles", None))
-        self.entries = entries = model_entries(self.model, roles, unsaved_names(self.model))
+        framework = framework or Framework()
+        anchor = framework.reference
+        unsaved = [*unsaved_names(self.model), *([anchor.name] if anchor else [])]
+        self.entries = entries = model_entries(self.model, roles, unsaved)
         self.has_labels = options.get("labels") is not None
         self._meanings = meanings(self.model, entries, options.pop("labels", None), options.pop("features", None))
         self._tokenizer = describe_tokenizer(options.pop("tokenizer", None), self.model, entries)
@@ -60,7 +79,11 @@ class Training:
         """The folders in which the latest attempt to save the local tensors and the declared state has failed."""
         self.batches: Batches[Any] | None = None
         self._batches_file = site.own_file("batches.pt") if site.size > 1 else "batches.pt"
-        self.frozen = Frozen(self.model, entries, roles, site)
+        self.reference: Reference | None = None
+        if anchor and roles.of([anchor.name]) != "local":
+            kept = {entry.get() for entry in entries if entry.role == "local"}
+            self.reference = Reference(anchor, kept, site, self.directory)
+        self.frozen = Frozen(self.model, entries, roles, site, apart=anchor.own_tensors() if anchor else set())
         self.optimizer = watched = None if optimizer is None else WatchedOptimizer(optimizer, self.model, site)
 
         def optimizers() -> list[Optimizer]:
@@ -77,22 +100,35 @@ class Training:
         self.reloads = Reloads(self.model, probed, self.parameters.order)
         self.requests = Requests(self.parameters, self.moments, self.gradients, self.reloads)
         self.privacy = Privacy(watched, entries, roles, options)
-        self._evaluate: Callable[[], Evaluation] | None = options.pop("evaluate", None)
+        default = framework.evaluate if self.privacy.may_evaluate else None
+        self.validates_by_default = default is not None and "evaluate" not in options
+        self._evaluate: Callable[[], Evaluation] | None = options.pop("evaluate", default)
+        self._anchor = anchor
         if self._evaluate and not self.privacy.may_evaluate:
             self._evaluate = None
             warn("This site withholds its losses, so `evaluate` is not called: share_metrics=True shares its results")
         self.vitals = Vitals(entries if site.is_leader else [], optimizers, private=self.privacy.is_private)
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self, *, is_joiner: bool) -> dict[str, Any]:
         """The `trainer` of docs/reference/external-trainers.md."""
-        trainer = announcement(self.model, self.entries, self.site) | self._meanings | self._tokenizer
-        trainer |= {"evaluates": self._evaluate is not None, "gradients": self.optimizer is not None}
+        trainer: dict[str, Any] = announcement(self.model, self.entries, self.site) | self._meanings | self._tokenizer
+        trainer |= {"evaluates": self.evaluates, "gradients": self.optimizer is not None}
         trainer |= {"rounded": self.parameters.rounded(), "fixed": self.state.describe() if self.site.is_leader else {}}
         if self.frozen.unsaved:
             trainer |= self.frozen.unsaved.describe() | {"baseConfig": base_config(self.model)}
+        if self.reference:
+            trainer["settings"] = trainer.get("settings", {}) | self.reference.settings(is_joiner=is_joiner)
+        if self._anchor and is_joiner:  # A reference adapter is frozen, but need not be the run's before joining.
+            apart = self._anchor.own_tensors()
+            for name in (name for name, value in self.model.named_parameters() if value in apart):
+                trainer["constants"].pop(WRAPPERS.sub("", name), None)
         trainer["sparse"] = self.requests.is_whole
         trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)
         return trainer
+
+    @property
+    def evaluates(self) -> bool:
+        return self._evaluate is not None
 
     def batches_of(self, loader: Iterable[Any] | Callable[[int], Iterable[Any]], resumed: Path | None) -> Batches[Any]:
         if self.batches is None or self.batches.loader is not loader:

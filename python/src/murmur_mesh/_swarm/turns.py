@@ -6,16 +6,25 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
-from .._base.errors import MurmurError
+from .._base.errors import MurmurError, warn
 from .._bridge.membership import Session
 from .._bridge.requests import StateRequest
 from .._loop.evaluation import reply_of
+from .._loop.optimizer_state import restart
 from .._loop.termination import Preemption
 from .._tensors.moments import Key
 from .._tensors.sparse.work import Changed
 from .training import Training
 
 Condition = Callable[[Session], bool]
+
+CANNOT_VALIDATE = (
+    "The report lacks the trainer's validation, which failed ({}). Pass evaluate= instead, or evaluate=None"
+)
+OPTIMIZER_MISSED = (
+    "This site's steps will differ from the others', as its optimizer keeps some moments in a form that cannot take "
+    "theirs. Those start afresh"
+)
 
 
 @dataclass(frozen=True)
@@ -155,7 +164,8 @@ class Turns:
         training, pieces = self._training, self._training.parameters.pieces
         for key in mixed:
             if training.optimizer and pieces[key[0]].entry.get() not in training.optimizer.partitioned:
-                training.site.share_tensor(training.moments.tensor(key))
+                for tensor in training.moments.tensors(key):
+                    training.site.share_tensor(tensor)
 
     def _state_requests(self) -> list[StateRequest]:
         return [request for request, _ in self._training.requests.states.copy()] if self.has_started else []
@@ -184,13 +194,19 @@ class Turns:
             self._training.pending.settle(self.directory, is_final=False)
 
     def _evaluate(self, request: int) -> None:
+        training = self._training
         try:
-            values = self._training.validate()
-        except Exception:
-            if self.has_started:
+            if training.reference and not self.has_started:  # the loss depends on it
+                training.reference.follow(self.known["listening"])
+            values = training.validate()
+        except Exception as error:
+            # A script that has not asked for this evaluation must not fail by it.
+            if self.has_started and not training.validates_by_default:
                 raise
+            if self.has_started:
+                warn(CANNOT_VALIDATE.format(error if isinstance(error, MurmurError) else f"{error!r:.200}"))
             values = {}  # it may need what the script defines after start(); a real fault recurs at the first step
-        reply = reply_of(values, self._training.site)
+        reply = reply_of(values, training.site)
         if self.session:
             self.session.send({"type": "reply", "id": request, **reply})
 
@@ -207,4 +223,7 @@ class Turns:
             training.declared.resume(self.directory)
         if training.optimizer:
             training.optimizer.reset(steps)
+            missed = training.moments.out_of_reach() if steps else set()
+            if sum(restart(each, missed) for each in training.optimizer.optimizers):
+                warn(OPTIMIZER_MISSED)
         training.moments.is_held = False

@@ -12,6 +12,7 @@ from torch import Tensor
 from torch.optim import Optimizer
 
 from .parameters import THREAD_SAFE_DEVICES, Parameters
+from .quantized import Quantized
 from .sharding import is_sharded, local, own_rank
 from .stash import Stash
 from .transfer import Floats, Number, batches, download, move, number
@@ -46,6 +47,13 @@ class _Found(NamedTuple):
     """The tensor's ratio to the bias-corrected moment, at a step."""
 
 
+class _Packed(NamedTuple):
+    moment: Quantized
+    offset: int
+    """Of the piece in its tensor."""
+    bias: float
+
+
 class Moments:
     """Knows the state of Adam and its relatives, RMSprop, Adagrad and momentum. Only `commit` changes the optimizer."""
 
@@ -57,6 +65,8 @@ class Moments:
         """Who answers for the moments of each piece."""
         self.is_held = False
         """Whether another site's moments are replacing these. They wait until the optimizer has state to hold them."""
+        self.shows_quantized = False
+        """Whether 8-bit moments are read. They can only be replaced whole, which serves a joiner under all-reduce."""
         self._rank = own_rank()
         # What waits for the next commit: a moment loses this share of itself, and gains the stashed values.
         self._shares: dict[_Place, float] = {}
@@ -132,6 +142,7 @@ class Moments:
                 arrived = {place: torch.from_numpy(self._stash.get(place)) for place in batch}
                 for place, values in move(arrived, lambda place: found[place.key][0].device).items():
                     _change(place, values, shares[place], found, self._floor)
+            replaced = [place.key for place, share in shares.items() if share == 1 and self._replace_quantized(place)]
             self._stash.clear()
             self._parameters.order.mark()
             wanted |= found.keys() & self._copies.keys()
@@ -140,7 +151,7 @@ class Moments:
                 self._copies |= {
                     place.key: (own / bias).bfloat16() for place, (own, bias) in self._downloaded(batch).items()
                 }
-        return list(found)
+        return [*found, *dict.fromkeys(replaced)]
 
     def with_host_biases(self, keys: Iterable[Key]) -> dict[Key, tuple[Tensor, float]]:
         """For the loop's thread. One wait for the step counters costs less than kernels for each tensor's bias."""
@@ -149,10 +160,21 @@ class Moments:
         biases = {key: float(each.bias(float(steps.get(key, each.step)))) for key, each in found.items()}
         return {key: (found[key].tensor, bias) for key, bias in biases.items() if bias > 0}
 
-    def tensor(self, key: Key) -> Tensor:
-        found = self._find(key)
-        assert found
-        return found.tensor
+    def tensors(self, key: Key) -> list[Tensor]:
+        """What holds a moment that `commit` has changed."""
+        if found := self._find(key):
+            return [found.tensor]
+        packed = self._find_quantized(key)
+        assert packed
+        return [packed.moment.codes, packed.moment.scales]
+
+    def out_of_reach(self) -> set[Tensor]:
+        """The parameters with state whose moments are in a form that no other site's can replace."""
+        keys = ((index, moment) for index in range(len(self._parameters.pieces)) for moment in ("first", "second"))
+        held = {key: self._parameters.pieces[key[0]].entry.get() for key in keys if self._state(key)}
+        return set(held.values()) - {
+            value for key, value in held.items() if self._find(key) or self._find_quantized(key)
+        }
 
     def close(self) -> None:
         with self._lock:
@@ -169,13 +191,18 @@ class Moments:
         found |= self._found((place.key[0], "first") for place in places if place.key not in found)
         # Fused and capturable optimizers count steps on the device.
         counters = {key: each.step for key, each in found.items() if isinstance(each.step, Tensor)}
-        with self._parameters.order.reading([*(each.tensor for each in found.values()), *counters.values()]):
+        packed = {at: each for at in places if self.shows_quantized and (each := self._find_quantized(at.key))}
+        held = [*(each.tensor for each in found.values()), *(each.moment.codes for each in packed.values())]
+        with self._parameters.order.reading([*held, *counters.values()]):
             steps = download(counters)
             own = {key: float(each.bias(float(steps.get(key, each.step)))) for key, each in found.items()}
             tensors, biases = {}, {}
             for place in places:
                 if own.get(key := place.key, 0) > 0:
                     tensors[place], biases[place] = found[key].tensor.flatten()[place.start : place.stop], own[key]
+                elif (each := packed.get(place)) and each.bias > 0:
+                    tensors[place] = each.moment.read(each.offset + place.start, each.offset + place.stop)
+                    biases[place] = each.bias
                 elif own.get(key := (key[0], "first"), 0) > 0:  # momentum alone travels as a multiple of its own size
                     tensors[place], biases[place] = found[key].tensor.float().square().mean(), own[key] ** 2
             return {at: (value.float().expand(_length(at)), biases[at]) for at, value in download(tensors).items()}
@@ -188,15 +215,34 @@ class Moments:
     def _found(self, keys: Iterable[Key]) -> dict[Key, _Found]:
         return {key: each for key in keys if (each := self._find(key))}
 
-    def _find(self, key: Key) -> _Found | None:
-        piece = self._parameters.pieces[key[0]]
-        parameter = piece.entry.get()
+    def _state(self, key: Key) -> tuple[dict[str, Any], str | None, Callable[[Any], Number]] | None:
+        """The optimizer's state of a piece's tensor, and the moment's name in it and its bias."""
+        parameter = self._parameters.pieces[key[0]].entry.get()
         optimizer = next((each for each in self._optimizers() if each.state.get(parameter)), None)
         if optimizer is None:
             return None
         state, group = optimizer.state[parameter], optimizer.param_groups[self._group(optimizer, parameter)]
-        name, bias = _recognize(state, group, is_first=key[1] == "first")
-        tensor = state.get(name)
+        return state, *_recognize(state, group, is_first=key[1] == "first")
+
+    def _find_quantized(self, key: Key) -> _Packed | None:
+        piece = self._parameters.pieces[key[0]]
+        if piece.is_shard or not (held := self._state(key)):
+            return None
+        state, name, bias = held
+        offset = piece.rows.start * piece.entry.get().shape[1:].numel()
+        moment = Quantized.of(state, name)
+        return _Packed(moment, offset, float(bias(state["step"]))) if moment else None
+
+    def _replace_quantized(self, place: _Place) -> bool:
+        if packed := self._find_quantized(place.key):
+            packed.moment.write(packed.offset + place.start, torch.from_numpy(self._stash.get(place)) * packed.bias)
+        return packed is not None
+
+    def _find(self, key: Key) -> _Found | None:
+        if not (held := self._state(key)):
+            return None
+        piece, (state, name, bias) = self._parameters.pieces[key[0]], held
+        parameter, tensor = piece.entry.get(), state.get(name or "")
         if not isinstance(tensor, Tensor) or tensor.shape != parameter.shape or is_sharded(tensor) != piece.is_shard:
             return None
         # 8-bit optimizers keep integers, or subclasses of Tensor. The momentum of a sparse gradient is sparse.
