@@ -23,7 +23,8 @@ class Options(TypedDict, total=False):
     evaluate: Callable[[], Evaluation] | None
     """Returns the validation loss, or {"loss": ..., "count": ..., "accuracy": ...} with metrics of your choice.
 
-    They go into the run's report, and the loss protects against a poisoned final mean.
+    They go into the run's report, and the loss protects against a poisoned final mean. The callbacks use their
+    trainer's validation, unless this is None.
     """
     total_steps: int | None
     """Optimizer steps of the whole loop. With it, sites keep pace with each other and share optimizer moments.
@@ -62,7 +63,10 @@ class Options(TypedDict, total=False):
     secure: bool
     """`start` makes a run with secure aggregation, and `join` refuses one without it. It takes four sites."""
     share_loss: bool
-    """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus."""
+    """False keeps losses from the peer, and so from partners and records. Default: True, except under Opacus.
+
+    False also turns `evaluate` off, unless `share_metrics` is True.
+    """
     share_metrics: bool
     """False keeps losses and metrics from other sites, but records and reports them here.
 
