@@ -53,8 +53,6 @@ function site(
   const invitation = Promise.withResolvers<ReturnType<typeof parseInvitation>>()
   const init: LaunchInit = {
     ...{ external, network, directory: join(root, name), compute: {}, quorum: 2, linger: 120 },
-    // On a busy machine, one loop may end before the other begins. The weights show whether both sites' work arrived.
-    allowMissing: true,
     sinks: [{ write: event => void (event.type === 'warning' && seen.warnings.push(event.message)) }],
     onListening: async ({ invitations }) => invitation.resolve(parseInvitation(invitations[0]!)),
   }

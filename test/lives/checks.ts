@@ -26,7 +26,7 @@ const SHARE_ERROR = 0.15
 const NOTICED = 20
 
 /** The warnings that a full link justifies. */
-const OF_LINKS: string[] = ['link-limited', 'change-undelivered'] satisfies WarningReason[]
+const OF_LINKS: string[] = ['link-limited'] satisfies WarningReason[]
 
 const stepsOf = (marks: readonly Mark[]): number => marks.reduce((sum, { steps }) => sum + steps, 0)
 const holds = (model: Float32Array, mark: Mark): boolean => weightIn(model, mark) > 0.002
@@ -91,7 +91,11 @@ const CHECKS: Record<string, Check> = {
     }
     const steps = (from: number, to = Infinity): number =>
       play.all('step', witness).filter(({ at }) => at > from && at < to).length
-    for (const id of play.life.hasDeadline ? [] : Object.keys(play.life.sites))
+    // Under `sparse`, what a site trained while it was out of reach may have arrived since.
+    const held = heldBy(play, play.models[witness]!)
+    const hasArrived = (id: string): boolean =>
+      play.life.algorithm === 'sparse' && stepsOf(held.filter(({ site }) => site === id)) > 0.9 * steps(0)
+    for (const id of play.life.hasDeadline ? [] : Object.keys(play.life.sites).filter(each => !hasArrived(each)))
       for (const { at, to } of absences(play.life, id, witness))
         if (steps(at + NOTICED, to) > Math.max(UNDER_WAY, 0.65 * steps(at)) && !named.includes(id))
           yield `${id} is not called missing, though it missed ${steps(at, to)} of the last ${steps(at)} steps`

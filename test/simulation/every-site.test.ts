@@ -3,6 +3,7 @@ import { FEATURES, type Feature } from '../../src/core/combinations/features.ts'
 import { findingsOf } from '../lives/checks.ts'
 import { ALLOWED, coverPairs, featuresOf, NOT_DRAWN, pairsOf, titleOf } from '../lives/learning/combinations.ts'
 import { learn } from '../lives/learning/learning.ts'
+import { judgeTroubles } from '../lives/learning/troubles.ts'
 import type { Life } from '../lives/life.ts'
 import { Play } from '../lives/play.ts'
 import { trainSites } from '../support/virtual-sites.ts'
@@ -22,6 +23,11 @@ test('every allowed pair of choices is drawn, and every feature that concerns ot
   t.deepEqual(new Set(drawn.flatMap(pairsOf)).size, new Set(ALLOWED.flatMap(pairsOf)).size)
   const undrawn = Object.keys(FEATURES).filter(feature => !drawn.some(each => featuresOf(each)[feature as Feature]))
   t.deepEqual(undrawn.sort(), NOT_DRAWN.toSorted())
+})
+
+test.serial('a site whose own class is lost to an outage or a slow link is named', async t => {
+  const troubles = ['an early outage', 'its slow link']
+  t.deepEqual((await judgeTroubles('pairwise', 'time', { troubles })).findings, [])
 })
 
 for (const combination of drawn)

@@ -141,12 +141,22 @@ test.serial('a loop without total_steps is warned on joining sites that have the
   t.deepEqual(run.said('a', 'plan-unknown'), [])
 })
 
-test.serial('a site with wrong labels is told to check its own', async t => {
+test.serial('all name a site with wrong labels, and the result does too', async t => {
   const right = { shift: 0, rate: 4 }
   const run = await trainLoops({ a: right, b: right, c: right, g: { shift: 1 } })
   t.regex(run.said('g', 'model-worse')[0]!.message, /check this site's labels/)
   t.deepEqual(run.said('a', 'model-worse'), [])
+  for (const id of 'abcg') t.is(run.said(id, 'data-not-learned').length, 1)
   t.deepEqual(run.result('a').missing, [])
+  t.regex(run.result('a').remedy!, /^At g, the validation loss is no lower/)
+})
+
+test.serial('wrong labels are named in time to remove their site', async t => {
+  const right = { shift: 0, rate: 4, step: 2 }
+  const run = await trainLoops({ a: right, b: right, c: right, g: { shift: 1, step: 2 } }, { 'evaluation.every': 10 })
+  const { at, message } = run.said('a', 'data-not-learned')[0]!
+  t.regex(message, /^At g, /)
+  t.true(at < run.all('a', 'step').at(-10)!.at)
 })
 
 test.serial('a site that hardly averages, and loses in the final mean what it had learned, is missing', async t => {
@@ -155,5 +165,5 @@ test.serial('a site that hardly averages, and loses in the final mean what it ha
   const run = await trainLoops(sites, { time: 20, 'averaging.algorithm': 'pairwise', 'averaging.every': 20 })
   for (const id of 'ag') t.like(run.result(id).missing, [{ peer: 'g', reason: 'not-averaged' }])
   t.regex(run.result('a').remedy!, /averaging\.algorithm=sparse/)
-  t.regex(run.said('g', 'model-worse')[0]!.message, /averaged too rarely/)
+  t.regex(run.said('g', 'model-worse')[0]!.message, /could not average with the others/)
 })

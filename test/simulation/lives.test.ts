@@ -96,16 +96,6 @@ test.serial(
   },
 )
 
-test.serial('all name a site whose data is not learned in time to remove it, and in the result', async t => {
-  const sites = Object.fromEntries([...'abcd'].map(id => [id, { step: 1, learns: id === 'c' ? 1 : 0.97 }]))
-  const kept = await play('sparse', [], { sites, length: 80 })
-  t.is(warned(kept, 'data-not-learned'), 'abcd')
-  t.true(kept.all('warning').every(({ at, message }) => at < 50 && message.startsWith('At c, ')))
-  for (const { remedy } of kept.all('result')) t.regex(remedy ?? '', /^At c, the training loss stays high/)
-  const removed = await play('sparse', [{ kind: 'remove', sites: 'c', at: 50, to: 50 }], { sites, length: 80 })
-  t.like(removed.all('result', 'a'), [{ remedy: null }])
-})
-
 test.serial(
   'a partition leaves one model among the level sites, though a finished one stays apart from a few',
   async t => {

@@ -1,4 +1,5 @@
 import test from 'ava'
+import { reportTable } from '../../src/run/records/report-table.ts'
 import { trainSites } from '../support/virtual-sites.ts'
 
 const WIDE = { model: { kind: 'mlp', hidden: [1024] }, optimizer: { kind: 'adamw', learningRate: 0.01 }, steps: 40 }
@@ -9,19 +10,18 @@ for (const averaging of [{ algorithm: 'pairwise' }, { algorithm: 'fragments', ev
     async t => {
       const run = await trainSites({ a: {}, b: {}, c: { uplink: 0.3 } }, { ...WIDE, averaging }, 10, 3)
       const warningAt = (id: string) => run.all(id, 'warning').find(({ reason }) => reason === 'link-limited')!.message
-      for (const id of 'ab') {
-        t.regex(warningAt(id), /: c's link is much slower than the others\. .*averaging\.algorithm=sparse/)
-        t.is(run.all(id, 'step').at(-1)!.limitedBy, 'c')
+      for (const id of 'abc') {
+        t.regex(warningAt(id), /^c's link is much slower than the others\. .*averaging\.algorithm=sparse/)
+        t.regex(reportTable(run.all(id, 'report')[0]!).notes[0]!, /^c's link is much slower/)
       }
-      t.regex(warningAt('c'), /c's own is the limit/)
     },
   )
 
   test.serial(`under ${averaging.algorithm}, equal links blame no other site`, async t => {
     const run = await trainSites({ a: {}, b: {}, c: {} }, { ...WIDE, averaging }, 10, 0.5)
     for (const id of 'abc') {
-      t.true(run.warnings(id).includes('link-limited'))
-      t.false(run.all(id, 'step').some(({ limitedBy }) => limitedBy))
+      const warnings = run.all(id, 'warning').filter(({ reason }) => reason === 'link-limited')
+      t.regex(warnings.map(({ message }) => message).join('\n'), /^The network limits the run.*$/)
     }
   })
 }

@@ -10,7 +10,7 @@ export default {
     'test/fuzz/*.test.ts',
     'test/simulation/{attacks,hostile-member,lost-host,silent-peers,split-swarm,virtual-faults}.test.ts',
     'test/simulation/{captured-site,pace,topology-mixing,virtual-mixture}.test.ts',
-    'test/simulation/{correction-rules,mixing,unequal-links,unequal-sites}.test.ts',
+    'test/simulation/{correction-rules,mixing,troubles,unequal-links,unequal-sites}.test.ts',
     'test/simulation/{gossip,virtual-gossip}.test.ts',
     'test/simulation/{honest-mistakes,lives,secure-all-reduce,sparse-sites,staged-sites}.test.ts',
     'test/unit/experiment/simulation/{mixture,parts}.test.ts',

@@ -1,7 +1,7 @@
 import { dataUnit } from '../../core/events/data-unit.ts'
 import type { Recorded } from '../../core/events/telemetry.ts'
 import { isSplitShard } from '../../core/model/shard-layout.ts'
-import { healthOf, WARNED_EARLIER } from '../../dashboard/view/health.ts'
+import { healthOf } from '../../dashboard/view/health.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -129,7 +129,6 @@ function plainSwarmView(line: (text: string) => void, specification: RunSpecific
 /** Reports each new verdict on a swarm that is training, until the timer is cleared. */
 function watchVerdict(swarm: WatchedSwarm, report: (text: string, level: string) => void): NodeJS.Timeout {
   let verdict = ''
-  let level = 'healthy'
   const judge = () => {
     const { peers, alerts, totals, time } = swarm.state()
     // A log gives each warning its own line, so a verdict would only repeat it without its reason.
@@ -140,8 +139,7 @@ function watchVerdict(swarm: WatchedSwarm, report: (text: string, level: string)
       .join('')
     if (text === verdict || !['healthy', 'warning', 'critical'].includes(health.level)) return
     verdict = text
-    if (level !== 'healthy' || !text.endsWith(WARNED_EARLIER)) report(text, health.level)
-    level = health.level
+    report(text, health.level)
   }
   return setInterval(judge, IDLE_MS).unref()
 }

@@ -204,7 +204,7 @@ function deliveryLine({ peer }: PeerSummary, { peers }: SwarmState, columns: num
     [
       [span(deliveryText(delivery), isLow ? 'bad' : undefined)],
       [span(`density ${shareText(density)}`)],
-      limitText ? [span(`limited by ${limitText}`)] : undefined,
+      limitText ? [span(`size limited by ${limitText}`)] : undefined,
     ],
     columns,
   )

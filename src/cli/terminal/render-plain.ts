@@ -91,6 +91,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return event.kind === 'rollback' ? "went back to an earlier model, by the organizer's order" : undefined
     case 'pipeline':
       return measuredStalenessText(event)
+    case 'account':
     case 'concerns':
     case 'delivery':
     case 'progress':

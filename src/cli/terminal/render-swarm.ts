@@ -1,11 +1,18 @@
 import { quantity } from '../../browser/format.ts'
 import { isExpert, splitIndexOf } from '../../core/model/shard-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
-import { departureWord, finalStepOf, knownStepOf, swarmFigures } from '../../dashboard/page/figures.ts'
+import {
+  departureWord,
+  finalStepOf,
+  isWaiting,
+  knownStepOf,
+  speedOf,
+  swarmFigures,
+} from '../../dashboard/page/figures.ts'
 import { lateText, shareText } from '../../run/records/delivery-text.ts'
 import { formatBytes, formatCount, formatDuration, formatLoss, formatMoment } from '../../tasks/format.ts'
 import { fitFields, pad, renderLine, type Span, type Style, span } from './line.ts'
-import { healthLine, stateText } from './peer-states.ts'
+import { healthLine } from './peer-states.ts'
 import { failures, type RenderOptions, withBar } from './render-peer.ts'
 
 interface Column {
@@ -46,7 +53,7 @@ function doing(peer: PeerState, now: number, finalStep: number): string {
   const { presence, state, missingSince } = peer
   if (presence === 'lost') return `lost at ${formatMoment(missingSince!, now)}`
   if (presence === 'left') return departureWord(peer, finalStep)
-  return stateText(state)
+  return isWaiting(peer) ? 'waiting' : state
 }
 
 function tableColumns({ peers, time, totals }: SwarmState): Column[] {
@@ -72,7 +79,7 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     },
     { title: 'loss', width: -7, cell: ({ loss }) => known(loss, formatLoss) },
     ...deliveryColumns(peers),
-    { title: `${totals.unit}s/s`, width: -8, cell: ({ tokensPerSecond }) => known(tokensPerSecond, formatCount) },
+    { title: `${totals.unit}s/s`, width: -8, cell: peer => known(speedOf(peer), formatCount) },
     { title: 'exchanges', width: -11, cell: ({ exchanges: { ok, tried } }) => (tried > 0 ? `${ok}/${tried}` : '-') },
     { title: 'valid.', width: -7, style: 'good', cell: ({ validationLoss }) => known(validationLoss, formatLoss) },
     { title: 'stale', width: -5, cell: ({ staleness }) => known(staleness, String) },
@@ -96,7 +103,6 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
 
 function deliveryColumns(peers: readonly PeerState[]): Column[] {
   if (!peers.some(({ delivery }) => delivery)) return []
-  const limit = ({ delivery }: PeerState): string => delivery?.limitText ?? '-'
   return [
     {
       title: 'late by',
@@ -104,7 +110,6 @@ function deliveryColumns(peers: readonly PeerState[]): Column[] {
       cell: ({ delivery }) => (delivery?.lateSteps === undefined ? '-' : lateText(delivery.lateSteps)),
     },
     { title: 'density', width: -7, cell: ({ delivery }) => (delivery ? shareText(delivery.density) : '-') },
-    { title: 'limited by', width: Math.min(32, Math.max(10, ...peers.map(peer => limit(peer).length))), cell: limit },
   ]
 }
 

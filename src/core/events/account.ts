@@ -31,7 +31,7 @@ export interface Account {
   slowLink?: string | undefined
   /** The share of the site's work that has reached the model. */
   work: number
-  /** The share of its steps that no exchange passed on for long, so that averaging may have lost them. */
+  /** The share of its steps that took so long to reach the other sites that the model may have learned little from them. */
   unmixed?: number | undefined
   /** Absent without validation data, and if the site withholds its scores. */
   heldOut?: HeldOut | undefined

@@ -1,4 +1,5 @@
 import { messageOf } from '../errors.ts'
+import type { Account } from './account.ts'
 import type { SiteDelivery } from './delivery.ts'
 import type { Incident, MissingReason, RunReport, ShardResult } from './run-report.ts'
 import type { Wait } from './wait.ts'
@@ -37,6 +38,13 @@ export type TelemetryEvent =
   | IncidentEvent
   | ConcernsEvent
   | DeliveryEvent
+  | AccountEvent
+
+/** This site's account. It is recorded about every ten seconds, and at the end. */
+export interface AccountEvent {
+  type: 'account'
+  account: Account
+}
 
 /** Another member has received a model, or a part of one, from this peer. */
 export interface TransferEvent {
@@ -117,8 +125,6 @@ export interface StepEvent {
   wallMs: number
   /** The time within `wallMs` that was spent waiting; absent if there was none. */
   waited?: Waited | undefined
-  /** The peer id of another site whose slow link makes this one mostly wait. */
-  limitedBy?: string | undefined
   /** Epsilon that the peer has spent on its data, and its budget; absent where it does not protect it. */
   privacy?: { spent: number; of: number } | undefined
 }
@@ -272,6 +278,8 @@ export interface StatusEvent {
   /** The median staleness of the peer's recent exchanges, in local steps. */
   staleness: number
   tokensPerSecond: number
+  /** The peer's account; absent before its first step. */
+  account?: Account | undefined
   backend: string
   /** Names of the shards that it hosts, if an expert, stage or slice is among them and the list is short. */
   shards?: readonly string[]
@@ -359,7 +367,7 @@ export interface ProgressEvent {
   /** The number of steps that this site will make in all; absent with a deadline. */
   steps?: number | undefined
   millisecondsLeft?: number | undefined
-  /** The site that this one has lately waited for most. */
+  /** The site that this one waits for, because it is away or computes slowly. */
   slowest?: (NamedSite & { done: number; isAway: boolean }) | undefined
   /** Whether waiting for slower sites takes most of the time. */
   mostlyWaits: boolean

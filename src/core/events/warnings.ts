@@ -52,7 +52,6 @@ export type WarningReason =
   | 'heartbeat-failed'
   | 'many-changes'
   | 'link-limited'
-  | 'change-undelivered'
   | 'partner-refused'
   | 'updates-refused'
   | 'exchange-cut-short'

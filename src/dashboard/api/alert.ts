@@ -10,7 +10,6 @@ export type AlertKind =
   | 'memory-high'
   | 'peer-lost'
   | 'peer-warning'
-  | 'consensus-distance-growing'
 
 /** A condition that needs attention. It stands as long as its reason does. */
 export interface Alert {
@@ -54,6 +53,4 @@ export interface AlertThresholds {
   memory: number
   /** The loss stagnates unless it falls by this share from the third quarter of the run so far to the last. */
   lossProgress: number
-  /** The factor by which the consensus distance may grow from the third quarter of the run to the last. */
-  consensusDistanceGrowth: number
 }

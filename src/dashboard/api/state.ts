@@ -1,6 +1,8 @@
+import type { Account } from '../../core/events/account.ts'
 import type { DataUnit } from '../../core/events/data-unit.ts'
 import type { ExchangeCounts } from '../../core/events/exchange-counts.ts'
 import type { Cost, DeliveryEvent, ExchangeOutcome, StateEvent } from '../../core/events/telemetry.ts'
+import type { HoldUp } from '../../core/mesh/hold-up.ts'
 import type { Alert } from './alert.ts'
 import type { Health } from './health.ts'
 import type { Overview } from './overview.ts'
@@ -27,9 +29,6 @@ export type Presence = 'live' | 'lost' | 'left'
 
 /** What a peer knows of the other sites, where each has its own data. */
 interface SitesState {
-  /** The site that this peer waits for most. */
-  slowest: { name: string; isAway: boolean } | null
-  mostlyWaits: boolean
   /** Names of the sites that the run goes on without, or that its model lacks. */
   missing: readonly string[]
   /** Whether sites ended with different models. */
@@ -49,16 +48,14 @@ interface WaitingShares {
 }
 
 export interface PeerState {
-  /** What to do if the peer mostly waits for the network. */
-  linkRemedy?: string
-  /** The name of the other site whose link it mostly waits for, if one is much slower than the rest. */
-  slowLink?: string
+  /** What the peer reports of its time, its work and its held-out loss; absent before its first step. */
+  account?: Account
   /** A sentence on whether the model overfitted, and whether best/ holds a clearly better one. */
   modelNote?: string
   sites?: SitesState
   /**
-   * What the site delivers, only under `sparse`. `limitText` is for people, such as "lab-b's link"; null without a
-   * limit.
+   * What the site delivers, only under `sparse`. `limitText` says for people what limits the size of its updates, such
+   * as "lab-b's link"; null without a limit.
    */
   delivery?: DeliveryEvent['delivery'] & { limitText: string | null }
   /** The current wait, while the peer stands still for other sites. */
@@ -93,7 +90,7 @@ export interface PeerState {
    */
   updates?: number
   tokens: number
-  /** The speed over about the last 20 steps. */
+  /** The throughput over about the last 20 steps, waits included; 0 while the peer makes no steps. `account.speed` has no waits. */
   tokensPerSecond: number | null
   /** Training loss, nats per token: mean of the recent steps, up to about 20. */
   loss: number | null
@@ -189,7 +186,9 @@ export interface Totals {
   meanTokensPerSecond?: number
   /** The peer that holds the others up; null if their speeds are similar, and absent if they cannot be compared. */
   slowest?: SlowestPeer | null
-  /** The training loss and, in the next field, the validation loss, as means over the peers. */
+  /** What the peers wait for, if anything. `text` and `remedy` are sentences for people. */
+  holdUp?: HoldUp & { text: string; remedy: string }
+  /** The training loss and, in the next field, the validation loss, as means over the peers. Scores of the starting model count only while there are no others. */
   loss: number | null
   validationLoss: number | null
   /** The starting model's loss: the mean of the peers' first evaluations, without those of late joiners. */

@@ -14,7 +14,7 @@ import {
 import type { EdgeState, PeerState } from '../api/state.ts'
 import { cpuPerToken, energyPerToken } from './cost-words.ts'
 import { outcomeWords } from './curves/outcome-words.ts'
-import { knownStepOf } from './figures.ts'
+import { knownStepOf, speedOf } from './figures.ts'
 import { apart, splitShardOf } from './graph/marks.ts'
 import { densityWords, type Moment, stateWords } from './lists/columns.ts'
 
@@ -33,7 +33,8 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Updates of its layers', whole(peer.updates ?? null)],
     ['Loss', loss(peer.loss)],
     ['Validation', loss(peer.validationLoss)],
-    [capitalized(`${unit}s/s`), count(peer.tokensPerSecond)],
+    [capitalized(`${unit}s/s`), count(speedOf(peer))],
+    ['Work in the model', percent(peer.account?.work)],
     ['Staleness', quantity(peer.staleness)],
     ['Consensus distance', quantity(peer.consensusDistance)],
     ['Exchanges', exchanges.tried === 0 ? NONE : `${whole(exchanges.ok)} of ${whole(exchanges.tried)}`],
@@ -41,7 +42,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Steps until a change arrives', quantity(peer.delivery?.lateSteps)],
     ['Density of updates', densityWords(peer.delivery?.density ?? null)],
     ['Steps between updates', quantity(peer.delivery?.period)],
-    ['Updates limited by', peer.delivery?.limitText ?? NONE],
+    ['Size of updates limited by', peer.delivery?.limitText ?? NONE],
     ['Steps between copies of an expert', quantity(peer.copyAge)],
     ['Time training', percent(peer.trainingShare)],
     ['Time waiting for sites', percent(peer.waitingShares?.sites)],

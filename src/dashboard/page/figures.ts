@@ -27,7 +27,7 @@ export type FigureName =
 
 /** Returns the swarm's figures. One that does not apply to the run, or is not known yet, is undefined. */
 export function swarmFigures(totals: Totals): Record<FigureName, Figure | undefined> {
-  const { unit, exchanges, staleness, slowest, live, lost, left } = totals
+  const { unit, exchanges, staleness, live, lost, left } = totals
   const [metric] = totals.metrics ?? []
   const isOver = live === 0 && left > 0
   const missing = [lost > 0 && `${lost} lost`, left > 0 && !isOver && `${left} left`].filter(Boolean).join(', ')
@@ -46,10 +46,7 @@ export function swarmFigures(totals: Totals): Record<FigureName, Figure | undefi
       duration,
       totals.done === null ? '' : `${Math.floor(100 * totals.done)}% done`,
     ),
-    slowest:
-      slowest === undefined
-        ? undefined
-        : { title: 'slowest', value: slowest?.name ?? 'none', note: slowest?.reason ?? 'similar speeds' },
+    slowest: slowestFigure(totals),
     peers: figure('peers', isOver ? left + lost : live, whole, missing || (live > 1 ? 'all live' : '')),
     tokensPerSecond: isOver
       ? figure(`${unit}s/s`, totals.meanTokensPerSecond, count, `mean; ${amount} in all`)
@@ -90,6 +87,21 @@ function figure(title: string, value: Maybe, format: (value: number) => string, 
 
 function change(title: string, first: Maybe, last: Maybe, format: (value: Maybe) => string): Figure | undefined {
   return figure(title, last, format, format(first ?? last) === format(last) ? '' : `from ${format(first)}`)
+}
+
+function slowestFigure({ slowest, holdUp }: Totals): Figure | undefined {
+  if (slowest) return { title: 'slowest', value: slowest.name, note: slowest.reason }
+  if (holdUp?.isSevere) return { title: 'slowest', value: 'network', note: 'no link stands out' }
+  return slowest === null ? { title: 'slowest', value: 'none', note: 'similar speeds' } : undefined
+}
+
+/** Whether a live peer makes no steps, although it has begun to train. */
+export const isWaiting = ({ state, account }: PeerState): boolean =>
+  state === 'lingering' || (state === 'training' && account?.isIdle === true)
+
+/** Returns a live peer's speed while it computes. Sites that wait for each other have the same throughput. */
+export function speedOf({ tokens, tokensPerSecond, account }: PeerState): number | null {
+  return tokensPerSecond !== null && tokens > 0 && account ? account.speed : tokensPerSecond
 }
 
 /** Names the main cause of waiting. There is room for one; a peer's card has both. */

@@ -16,7 +16,6 @@ import {
 import type { Wait } from '../../core/events/wait.ts'
 import { lossWindow } from '../../core/math/loss-window.ts'
 import type { Status } from '../../network/membership/status.ts'
-import { addToCurve, type Curve, emptyCurve } from '../../run/records/curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from '../../run/records/exchange-totals.ts'
 import { type PeerSummary, summarize } from '../../run/records/summary.ts'
 import type { Heartbeat, Observation } from './observation.ts'
@@ -116,8 +115,6 @@ export interface PeerRecord {
   readonly exchangeSteps: readonly number[]
   /** The exponential mean of the distance over about the last 8 exchanges. */
   readonly recentDistance: number | undefined
-  /** The distances in all of the peer's exchanges, which show whether the distance grows. */
-  readonly distances: Curve
 }
 
 const RECENT_DISTANCES = 8
@@ -134,7 +131,6 @@ const noRecentExchanges = {
   recentTooStale: [],
   exchangeSteps: [],
   recentDistance: undefined,
-  distances: emptyCurve,
 } as const satisfies Partial<PeerRecord>
 
 /** Whether an observation is the first of a peer that was running before. */
@@ -269,7 +265,6 @@ function addRecentExchange(record: PeerRecord, event: Extract<Observation, { typ
       paired &&
       Number.isFinite(event.distance) && {
         recentDistance: movingMean(record.recentDistance, event.distance, RECENT_DISTANCES),
-        distances: addToCurve(record.distances, event.distance),
       }),
   }
 }

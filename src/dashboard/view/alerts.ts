@@ -6,6 +6,7 @@ import { shortened } from '../timeline/feed-entry.ts'
 import type { PeerRecord } from '../timeline/peer-record.ts'
 import { lookBefore, raisedAt } from '../timeline/raised-alerts.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
+import { accountOf } from './account-of.ts'
 import { MOST_LOST } from './health.ts'
 import { medianStaleness } from './peer-state.ts'
 
@@ -16,7 +17,6 @@ const defaults: AlertThresholds = {
   roundTripMs: 10_000,
   memory: 0.9,
   lossProgress: 0.002,
-  consensusDistanceGrowth: 1.5,
 }
 
 /**
@@ -25,13 +25,13 @@ const defaults: AlertThresholds = {
  */
 const LEAST_STALENESS = 20
 
-/** Exchanges before which a share of success, a median or a growth means nothing. */
+/** Exchanges before which a share of success or a median means nothing. */
 const ENOUGH_EXCHANGES = 16
 
 /** Alerts reported at a time, at most. */
 const MOST_ALERTS = 128
 
-/** Means that a curve must have before its quarters are compared: at the beginning healthy peers differ more and more. */
+/** Means that a curve must have before its quarters are compared. */
 const ENOUGH_MEANS = 64
 
 /** Standard errors by which a loss must miss its progress: the noise of small batches is no stagnation. */
@@ -73,12 +73,11 @@ export function raiseAlerts(
     ])
     .filter(condition => condition !== undefined)
   const swarmWide = [
-    concern(live, 'loss-spike', 'critical'),
+    concern(live, 'loss-spike', 'critical') ?? spike(live, nameOf),
     concern(live, 'served-badly', 'warning'),
     concern(live, 'overfitting', 'warning'),
     failing(live, thresholds.exchangeSuccess),
     stagnating(live, thresholds.lossProgress),
-    drifting(live, thresholds.consensusDistanceGrowth),
   ].filter(condition => condition !== undefined)
   const ofPeers = [...lostLast(states), ...perPeer.sort(criticalFirst)].slice(0, MOST_ALERTS - swarmWide.length)
   const warnings = live.flatMap(record => warning(record, nameOf(record), swarm.time) ?? [])
@@ -124,6 +123,14 @@ function diverged({ id, recentLoss }: PeerRecord, name: string): Condition | und
 function concern(live: readonly PeerRecord[], kind: Alert['kind'], level: Alert['level']): Condition | undefined {
   const found = live.flatMap(({ summary }) => summary?.concerns ?? []).find(({ reason }) => reason === kind)
   return found && { kind, level, peer: null, message: shortened(found.message), value: 0, threshold: 0 }
+}
+
+/** Finds a loss spike in the accounts, which is all that is known of peers whose records are elsewhere. */
+function spike(live: readonly PeerRecord[], nameOf: (record: PeerRecord) => string): Condition | undefined {
+  const found = live.find(record => !record.summary && accountOf(record)?.hasSpike)
+  if (!found) return undefined
+  const message = `At ${nameOf(found)}, the training loss has spiked. Check learning rates and data`
+  return { kind: 'loss-spike', level: 'critical', peer: null, message, value: 0, threshold: 0 }
 }
 
 /** Peers do not withdraw their warnings, so one stands for this many milliseconds. */
@@ -195,20 +202,6 @@ function stagnating(live: readonly PeerRecord[], threshold: number): Condition |
   if (value + SURE * error >= threshold) return undefined
   const message = `The loss ${value < 0 ? 'rose' : 'fell'} by ${(100 * Math.abs(value)).toFixed(2)}% from one quarter of the run to the last; expected it to fall by ${(100 * threshold).toFixed(2)}%`
   return { kind: 'loss-stagnating', level: 'warning', peer: null, message, value, threshold }
-}
-
-function drifting(live: readonly PeerRecord[], threshold: number): Condition | undefined {
-  // A peer that is alone has nobody to drift away from.
-  if (live.length < 2) return undefined
-  const growths = live.flatMap(({ distances }) => {
-    const [before, last] = lastQuarters(distances)
-    return before && last && before.mean > 0 ? [last.mean / before.mean] : []
-  })
-  if (growths.length === 0) return undefined
-  const value = growths.reduce((sum, growth) => sum + growth, 0) / growths.length
-  if (value <= threshold) return undefined
-  const message = `Consensus distance grew by a factor of ${value.toFixed(2)} from one quarter of the run to the last, more than ${threshold}`
-  return { kind: 'consensus-distance-growing', level: 'warning', peer: null, message, value, threshold }
 }
 
 interface Quarter {

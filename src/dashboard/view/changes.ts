@@ -80,16 +80,17 @@ export class Changes implements Follower {
     const forgotten = [...this.#forgotten]
     const states = Array.from(this.#states.values())
     const alerts = raiseAlerts(swarm, states, context)
+    const totals = swarmTotals(swarm, states, context)
     const delta: Delta = {
       time: at,
-      health: healthOf(states, alerts, context),
+      health: healthOf(states, alerts, totals),
       peers,
       edges: edges.map(edgeState),
       forgotten,
       exchanges,
       exchangesOmitted: this.#exchanges.next - exchanges.length,
       entries,
-      totals: swarmTotals(swarm, states, context),
+      totals,
       ...overviewOf(swarm, states, at, context.timeoutMs),
       alerts,
     }

@@ -1,8 +1,9 @@
 import type { Alert, AlertKind } from '../api/alert.ts'
 import type { Health } from '../api/health.ts'
-import type { PeerState } from '../api/state.ts'
+import type { PeerState, Totals } from '../api/state.ts'
 
 interface RunTotal {
+  readonly holdUp?: Totals['holdUp']
   readonly unit?: string | undefined
   readonly totalSteps?: number | null | undefined
   readonly totalTokens?: number | null | undefined
@@ -21,7 +22,7 @@ const TOGETHER_MS = 60_000
  * Returns one verdict on the swarm. The function is pure and runs in browsers too: the page gives the same verdict on
  * the alerts that its reader has not acknowledged.
  * @param alerts the alerts that stand, the weightiest first
- * @param run the run's length, if that is known
+ * @param run the run's length and what holds it up, as far as they are known
  */
 export function healthOf(states: readonly PeerState[], alerts: readonly Alert[], run: RunTotal): Health {
   if (states.length === 0) return verdict('waiting', 'Waiting for the first peer')
@@ -46,53 +47,29 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   // A wait for nobody in particular, as for the quorum, is no fault, and must not hide one.
   if (wait && (wait.sites.length > 0 ? worst?.level !== 'critical' : !worst))
     return verdict(wait.sites.length > 0 ? 'warning' : 'waiting', `Waiting for ${wait.text}`)
-  const paces = live.flatMap(({ sites }) => (sites?.slowest ? { ...sites, ...sites.slowest } : []))
-  const away = paces.find(({ isAway }) => isAway)
-  if (live.length > 0 && worst?.level !== 'critical' && (loss || away))
-    return verdict('warning', loss ?? `Waiting for ${away!.name}, which is away`)
+  if (live.length > 0 && worst?.level !== 'critical' && loss) return verdict('warning', loss)
+  const { holdUp } = run
   // Before other alerts: slow and stale exchanges are its symptoms.
-  const limit = undelivered(live.filter(deliversLittle)) ?? networkLimit(live)
-  if (limit && worst?.level !== 'critical') return verdict('warning', limit)
+  const limit = holdUp?.isSevere ? `${holdUp.text}. ${holdUp.remedy}` : undelivered(live.filter(deliversLittle))
+  if (limit && live.length > 0 && worst?.level !== 'critical') return verdict('warning', limit)
   if (worst) return { ...reason(states, faults, worst), level: live.length === 0 ? 'critical' : worst.level }
   const paused = live.filter(({ state }) => state === 'paused').length
   if (paused > 0 && paused === live.length) return verdict('waiting', `Paused: ${peers(paused)}`)
   if (live.some(({ step, state }) => step > 0 || state === 'training' || state === 'serving')) {
-    const health = withoutFaults(live, alerts)
+    const health = alerts[0]
+      ? { ...reason(live, alerts, alerts[0]), level: 'warning' as const }
+      : verdict('healthy', HEALTHY)
     const adding = (words: string): Health => ({ ...health, sentence: health.sentence + words })
     const lag = undelivered(states.filter(peer => peer.presence === 'live' || deliversLittle(peer)))
     if (lag) return adding(`${health.sentence === HEALTHY ? ' so far' : ''}. ${lag}`)
     if (paused > 0) return adding(`; ${peers(paused)} paused`)
-    const pace = paces.find(({ mostlyWaits }) => mostlyWaits) ?? paces[0]
-    const advice = pace?.mostlyWaits ? '. Faster sites mostly wait; with --time they would not' : ''
-    if (pace) return adding(`; ${pace.name} sets the pace${advice}`)
+    if (holdUp?.site) return adding(`; ${holdUp.text}`)
     return live.length === 1 && left.length > 0 ? adding('; alone: all other peers left') : health
   }
   return verdict('waiting', `Starting: ${peers(live.length)}`)
 }
 
 const HEALTHY = 'Healthy'
-
-/** A verdict ends with these words if earlier warnings are all that it has to report. */
-export const WARNED_EARLIER = 'warned earlier'
-
-/**
- * Returns the verdict on a running swarm without faults. Nothing tells whether the cause of an earlier warning is gone,
- * so the sentence does not call a swarm that has one healthy.
- */
-function withoutFaults(live: readonly PeerState[], warnings: readonly Alert[]): Health {
-  if (warnings[0]) return { ...reason(live, warnings, warnings[0]), level: 'warning' }
-  const [first, ...others] = live.filter(peer => peer.warnings > 0)
-  if (!first) return verdict('healthy', HEALTHY)
-  return verdict('healthy', `Running; ${others.length > 0 ? peers(1 + others.length) : first.name} ${WARNED_EARLIER}`)
-}
-
-function networkLimit(states: readonly PeerState[]): string | undefined {
-  const [first, ...others] = states.filter(({ linkRemedy }) => linkRemedy)
-  if (!first) return undefined
-  const slow = states.find(({ slowLink }) => slowLink)?.slowLink
-  const cause = slow === undefined ? 'The network' : `${slow}'s link`
-  return `${cause} limits ${others.length > 0 ? peers(1 + others.length) : first.name}. ${first.linkRemedy}`
-}
 
 const deliversLittle = ({ delivery }: PeerState): boolean => delivery?.isLow ?? false
 
@@ -192,7 +169,6 @@ const SENTENCES: Readonly<Record<AlertKind, (who: string) => string>> = {
   'round-trip-slow': who => `Slow exchanges on ${who}`,
   'staleness-high': who => `Stale exchanges on ${who}`,
   'loss-stagnating': () => 'Loss stagnating',
-  'consensus-distance-growing': () => 'Consensus distance growing',
 }
 
 function peers(count: number): string {

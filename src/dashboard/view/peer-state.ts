@@ -2,7 +2,6 @@ import type { DataUnit } from '../../core/events/data-unit.ts'
 import { noExchanges } from '../../core/events/exchange-counts.ts'
 import { awaitedText } from '../../core/events/wait.ts'
 import { median } from '../../core/math/median.ts'
-import { isLinkLimited, linkRemedy } from '../../core/mesh/link-limit.ts'
 import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import { costOf } from '../../run/records/cost-totals.ts'
 import { limitText } from '../../run/records/delivery-text.ts'
@@ -16,6 +15,7 @@ import { edgeState, finite } from '../timeline/edge-record.ts'
 import { shortened } from '../timeline/feed-entry.ts'
 import type { PeerRecord } from '../timeline/peer-record.ts'
 import { lastSeenAt, type Swarm } from '../timeline/swarm-record.ts'
+import { accountOf } from './account-of.ts'
 import { presenceAt } from './presence.ts'
 import { stalenessDistribution } from './staleness-distribution.ts'
 
@@ -46,6 +46,7 @@ export function peerState(
   const status = heartbeat?.status
   const exchanges = summary?.exchanges ?? reported?.exchanges ?? witnessed.exchanges
   const staleness = finite(medianStaleness(record))
+  const account = accountOf(record)
   return {
     id,
     name: context.nameOf(id),
@@ -62,15 +63,15 @@ export function peerState(
     ...(record.shardCopies && { shardCopies: record.shardCopies }),
     ...stepState(record, since, leader, context),
     tokens: Math.max(summary?.tokens ?? 0, status?.tokens ?? 0),
-    tokensPerSecond: presence === 'live' ? finite(pace(record)) : null,
+    tokensPerSecond: presence === 'live' ? finite(account?.isIdle && pace(record) ? 0 : pace(record)) : null,
     loss: finite(record.recentLoss ?? status?.loss),
-    validationLoss: finite(summary?.validation?.last.loss),
+    validationLoss: finite(summary?.validation?.last.loss ?? account?.heldOut?.loss),
     // A heartbeat says 0 before the first exchange too.
     staleness: staleness === 0 && exchanges.ok === 0 ? null : staleness,
     exchangePeriod: finite(exchangePeriod(record)),
     copyAge: summary?.copies?.age ?? null,
     consensusDistance: finite(record.recentDistance ?? (summary ? undefined : witnessedDistance(record))),
-    trainingShare: finite(summary && trainingShare(summary)),
+    trainingShare: finite(summary ? trainingShare(summary) : account?.computing),
     exchanges,
     bytesSent: summary?.bytesSent ?? (reported ? reported.bytesSent + answered.sent : witnessed.sent),
     bytesReceived:
@@ -81,7 +82,8 @@ export function peerState(
     ...modelNote(record),
     ...deliveryState(record, context),
     ...(presence === 'live' && waitState(record, at)),
-    ...waitingState(record, context),
+    ...waitingState(record),
+    ...(account && { account }),
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
   }
@@ -111,20 +113,9 @@ function stepState(
   return { step: wentEarly ? Math.min(own, stepOf(leader)) : stepOf(leader), updates: own }
 }
 
-function waitingState(
-  { summary }: PeerRecord,
-  context: ViewContext,
-): Pick<PeerState, 'waitingShares' | 'linkRemedy' | 'slowLink'> {
-  const shares = summary && waitingShares(summary)
-  if (!shares || shares.sites + shares.network === 0) return {}
-  const { networkMs = 0, wallMs } = summary.pace
-  if (!isLinkLimited(networkMs, wallMs)) return { waitingShares: shares }
-  const limitedBy = summary.lastStep?.limitedBy
-  return {
-    waitingShares: shares,
-    linkRemedy: linkRemedy(context.algorithm, context.isSecure),
-    ...(limitedBy && { slowLink: context.nameOf(limitedBy) }),
-  }
+function waitingState(record: PeerRecord): Pick<PeerState, 'waitingShares'> {
+  const { sites = 0, network = 0 } = (record.summary ? waitingShares(record.summary) : accountOf(record)) ?? {}
+  return sites + network > 0 ? { waitingShares: { sites, network } } : {}
 }
 
 function deliveryState({ summary, told }: PeerRecord, context: ViewContext): Pick<PeerState, 'delivery'> {
@@ -165,11 +156,8 @@ function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {
   const { progress, result } = summary ?? {}
   const notes = shardNotes(result?.shards).join(' ')
   if (!progress && !result?.remedy && !notes) return {}
-  const slowest = result ? undefined : progress?.slowest
   return {
     sites: {
-      slowest: slowest ? { name: shortened(slowest.name), isAway: slowest.isAway } : null,
-      mostlyWaits: progress?.mostlyWaits ?? false,
       missing: (result?.missing ?? progress?.without ?? []).map(({ name }) => shortened(name)),
       isSplit: Boolean(result?.remedy && result.notSharedWith.length > 0),
       ...(result?.remedy && { remedy: shortened(result.remedy) }),

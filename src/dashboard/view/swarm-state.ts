@@ -48,12 +48,13 @@ export function swarmState(swarm: Swarm, at: number, given: SwarmViewContext): S
   const peers = peerStates(swarm, at, context)
   const edges = Array.from(swarm.edges.values(), edgeState)
   const alerts = raiseAlerts(swarm, peers, context)
+  const totals = swarmTotals(swarm, peers, context)
   return {
     time: at,
-    health: healthOf(peers, alerts, context),
+    health: healthOf(peers, alerts, totals),
     peers,
     edges: edges.sort((one, other) => compare(one.a, other.a) || compare(one.b, other.b)),
-    totals: swarmTotals(swarm, peers, context),
+    totals,
     ...overviewOf(swarm, peers, at, context.timeoutMs),
     alerts,
   }

@@ -47,6 +47,13 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
   const spent = (on: 'stepMs' | 'sitesMs' | 'networkMs' | 'wallMs'): number =>
     recorded.reduce((total, { pace }) => total + (pace[on] ?? 0), 0)
   const waited = (cause: 'sites' | 'network'): number => Math.min(1, spent(`${cause}Ms`) / spent('wallMs'))
+  // Sites that wait for another have no speed from which to tell when they will finish.
+  const standsStill =
+    context.totalSteps !== undefined && active.some(({ state, account }) => state === 'training' && account?.isIdle)
+  const validated = withoutStartingScores(counted, ({ id, account }) => {
+    const { validation } = swarm.peers.get(id)?.summary ?? {}
+    return validation?.last.step ?? account?.heldOut?.step
+  })
   return {
     live: live.length,
     lost: states.filter(({ presence }) => presence === 'lost').length,
@@ -55,7 +62,9 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     totalSteps: context.totalSteps ?? null,
     totalTokens: context.totalTokens ?? null,
     done: shareDone(live.length > 0 ? live : states, Math.max(tokens, ...summaries.map(countedTokens)), context),
-    millisecondsLeft: timeLeft(swarm, live, context) ?? timeLeftByHeartbeats(live, tokens, context),
+    millisecondsLeft: standsStill
+      ? null
+      : (timeLeft(swarm, live, context) ?? timeLeftByHeartbeats(live, tokens, context)),
     unit: context.unit ?? 'token',
     tokens,
     tokensPerSecond: Math.min(
@@ -63,9 +72,9 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
       sum(states, state => state.tokensPerSecond ?? 0),
     ), // untrusted input
     ...(live.length === 0 && meanSpeed(recorded, counted)),
-    ...slowestPeer(swarm, counted),
+    ...slowestPeer(counted, context),
     loss: mean(counted.map(({ loss }) => loss)),
-    validationLoss: mean(counted.map(({ validationLoss }) => validationLoss)),
+    validationLoss: mean(validated.map(({ validationLoss }) => validationLoss)),
     ...validationTotals(recorded, summaries),
     trainingShare: finite(spent('stepMs') / spent('wallMs')),
     ...(counted.some(state => state.waitingShares) && {
@@ -89,6 +98,12 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     cost: costOf(states.map(({ id }) => swarm.peers.get(id)?.summary?.cost ?? noCost).reduce(sumCosts, noCost)),
     warnings: sum(states, state => state.warnings),
   }
+}
+
+/** Leaves out the peers that have scored only the starting model, once another has scored a trained one. */
+function withoutStartingScores<T>(peers: readonly T[], stepOf: (peer: T) => number | undefined): readonly T[] {
+  const later = peers.filter(peer => stepOf(peer))
+  return later.length > 0 ? later : peers
 }
 
 /** Returns the most steps of a peer. Once a run is resumed, peers that went before that and stay away do not count. */
@@ -174,7 +189,10 @@ function validationTotals(
   recorded: readonly PeerSummary[],
   everyone: readonly PeerSummary[],
 ): Pick<Totals, 'firstValidationLoss' | 'metrics'> {
-  const all = recorded.flatMap(({ validation }) => validation ?? [])
+  const all = withoutStartingScores(
+    recorded.flatMap(({ validation }) => validation ?? []),
+    ({ last }) => last.step,
+  )
   // A late joiner first evaluates a model that others have trained, which is not the starting model.
   const firsts = everyone
     .toSorted((a, b) => (a.peer < b.peer ? -1 : 1))

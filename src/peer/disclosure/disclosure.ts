@@ -14,7 +14,6 @@ const READINGS: Record<Reading['measure'], CategoryName> = {
 const CONCERNS: Record<Concern, CategoryName> = {
   skips: 'training',
   spike: 'training',
-  data: 'training',
   answers: 'validation',
   overfitting: 'training',
   reload: 'decisions',

@@ -1,4 +1,4 @@
-import type { ReportedSite, RunReport, ShardResult, SiteScores } from '../../core/events/run-report.ts'
+import type { MissingReason, ReportedSite, RunReport, ShardResult, SiteScores } from '../../core/events/run-report.ts'
 import { type MissingSite, type NamedSite, type RunResult, type Telemetry, warn } from '../../core/events/telemetry.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { Semaphore } from '../../core/time/semaphore.ts'
@@ -14,7 +14,9 @@ import type { RunProgress } from '../progress/run-progress.ts'
 import { leastQuorum } from '../progress/start-rule.ts'
 import { assembledHash } from '../shards/hosting/assemble.ts'
 import type { Site } from '../sites/roster.ts'
+import { isHardlyAveraged } from '../sites/versions/model-version-tracker.ts'
 import { ALL_ASKED, type EndFacts, judgeResult } from './judge-result.ts'
+import { closedAccounts, type Missed, type Statement } from './missing-work.ts'
 import { concludeRefusals, type Refusals } from './refusals.ts'
 import { remedyFor } from './remedy.ts'
 import { aloneText, failedJoiners, missingPathsText } from './shortfalls.ts'
@@ -29,7 +31,7 @@ const QUIET_MS = 30_000
 interface ConcludeInit
   extends Pick<SwarmMemberInit, 'specification' | 'name'>,
     Pick<RunProgress, 'plan' | 'pace' | 'roster' | 'reports' | 'ownReport' | 'outcome'>,
-    Pick<RunProgress, 'common' | 'history' | 'comparison' | 'deliveries' | 'lateJoin'> {
+    Pick<RunProgress, 'common' | 'history' | 'comparison' | 'deliveries' | 'accounts' | 'ownProgress'> {
   ending: Ending
   quorum?: number | undefined
   awaitsPartner?: boolean | undefined
@@ -58,13 +60,22 @@ export async function conclude(
   const refusals = concludeRefusals(member.averaging.refused, init.specification, { telemetry, nameOf })
   const lacks = isDistinct ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init, refusals)] : []
   const own = lacks.slice(0, MOST_LISTED)
-  init.ownReport.tell({ result: { model, quorum: init.quorum, scores: shareable(init.scores), missing: own } })
+  const account = init.accounts.close(init.scores)
+  const statement = { account, missed: isDistinct ? missedHere(transport.id, init) : [] }
+  const scores = shareable(init.scores)
+  init.ownReport.tell({ result: { model, quorum: init.quorum, scores, missing: own, ...statement } })
   if (roster.isLarge) await hearOthers(clock, init, signal)
   await askOthers(clock, init, signal)
   init.deliveries.conclude()
   const views = new Map<string, readonly Lack[]>(member.hasText ? [[transport.id, own]] : [])
-  for (const { peer, report } of roster.withData)
-    if (hasSites(pace) && report?.result?.model === model) views.set(peer, report.result.missing)
+  const statements = new Map<string, Statement>(member.hasText ? [[transport.id, statement]] : [])
+  for (const { peer, report } of roster.withData) {
+    if (report?.result?.model !== model) continue
+    statements.set(peer, report.result)
+    if (hasSites(pace)) views.set(peer, report.result.missing)
+  }
+  const work = { statements, isReplicated: common.isReplicated, sharesSteps: common.sharesSteps }
+  init.accounts.closed = closedAccounts(work)
   const sites = roster.sites.map(site => ({
     ...site,
     name: nameOf(site.peer),
@@ -74,7 +85,7 @@ export async function conclude(
   }))
   const earlier = outcome.result?.model === model ? outcome.result : undefined
   const watchers = roster.isLarge ? roster.hops : Infinity
-  const run = { model, shards, ending, isDistinct, isReplicated: common.isReplicated }
+  const run = { model, shards, ending, isDistinct, ...work }
   const facts = { ...run, self: roster.named(transport.id), sites, earlier, views, watchers }
   const found = init.kept ? resultOfReport(init.kept, transport.id, init) : judgeResult(facts)
   const result = { ...found, remedy: remedyOf(found, member, { ...init, ...facts, refusals }) }
@@ -84,13 +95,16 @@ export async function conclude(
 }
 
 function remedyOf(found: Omit<RunResult, 'remedy'>, { membership }: SwarmMember, init: Concluded): string | null {
-  const { roster, comparison, ending, self } = init
+  const { roster, comparison, accounts, ending, self } = init
   const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
   const alone = init.kept || init.earlier ? undefined : aloneText(found, roster, leastQuorum(init))
   const isDivided = found.notSharedWith.length > 0
   const paths = ending.expectsMean ? missingPathsText({ self: self.peer, roster, membership }, isDivided) : undefined
   const missing = found.missing.filter(isLost)
-  const advice = comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing }, { ...init, quorum })
+  const holders = [...accounts.closed].map(([id, account]) => ({ id, name: roster.named(id).name, account }))
+  const data = accounts.judgeData(holders.filter(({ id }) => !found.missing.some(({ peer }) => peer === id)))
+  const advice =
+    comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing }, { ...init, quorum }) ?? data ?? null
   return advice && partitionText(init) + advice
 }
 
@@ -114,35 +128,54 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
 }
 
 function missingOthers(member: SwarmMember, init: ConcludeInit, refusals: Refusals): MissingSite[] {
-  const { roster, history } = init
+  const { roster, history, ending } = init
   const failed = failedJoiners(roster, leastQuorum(init))
   return roster.withData.flatMap(site => {
     const lack = site.hasParticipated || (roster.isLarge && site.hasFinished) ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
-    const refused = isRefused ? 'not-averaged' : undefined
+    // Where exchanges were too rare, only the final mean brings another site's work.
+    const isUnmixed = history.hasHardlyAveraged || isHardlyAveraged(site.status?.account?.unmixed)
+    const missedMean = ending.expectsMean && site.hasParticipated && !site.gone && !ending.members.includes(site.peer)
+    const refused = isRefused || (isUnmixed && missedMean) ? 'not-averaged' : undefined
     const withoutSteps = failed.includes(site) ? 'absent' : refused
     const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : withoutSteps
     return reason ? { ...roster.named(site.peer), reason } : []
   })
 }
 
+/** Returns the shares of the run that this site and the others were out of, as far as this one has seen. */
+function missedHere(self: string, { history }: ConcludeInit): Missed[] {
+  const share = Math.round(100 * (1 - history.ownShare)) / 100
+  const others = history.missed().sort((a, b) => b.share - a.share)
+  const reason = history.version.sites[self]?.gap?.reason ?? 'late'
+  return [...(share > 0 ? [{ peer: self, share, reason }] : []), ...others].slice(0, MOST_LISTED)
+}
+
 /** Why the model may lack this site's own data, as far as it knows, also from the version of a model that it took. */
 function ownAbsence(self: string, member: SwarmMember, init: ConcludeInit): MissingSite[] {
-  const { roster, lateJoin, history, outcome, ending } = init
-  const site = roster.named(self)
-  if (member.isLeftOut) return [{ ...site, reason: 'differs' }]
-  if (lateJoin.isTooLate) return [{ ...site, reason: 'late' }]
-  if (ending.isMean && ending.isEarly) return [{ ...site, reason: 'stopped-early' }]
-  const reason = history.lackOf(self)
-  if (reason) return [{ ...site, reason }]
-  // How long a model takes to learn a site's data again depends on link and algorithm, so the outcome decides.
+  const { roster, outcome } = init
+  const reason = member.isLeftOut ? 'differs' : ownLack(self, init)
+  return reason
+    ? [{ ...roster.named(self), reason }]
+    : (outcome.result?.missing.filter(({ peer }) => peer === self) ?? [])
+}
+
+/** Returns why the model lacks this site's work, by what only the site itself can know. */
+export function ownLack(
+  self: string,
+  init: Pick<ConcludeInit, 'ownProgress' | 'history' | 'ending' | 'deliveries' | 'scores' | 'roster'>,
+): MissingReason | undefined {
+  const { ownProgress, history, ending, deliveries, roster } = init
+  if (ownProgress.isTooLate) return 'late'
+  if (ending.isMean && ending.isEarly) return 'stopped-early'
   const { before, after } = shareable(init.scores)
-  if (before && after && after.loss > before.loss) {
-    if (history.wasCutOff) return [{ ...site, reason: 'apart' }]
-    const hadLearned = (ending.lossBeforeMean ?? Infinity) < before.loss
-    if (history.hasHardlyAveraged && hadLearned) return [{ ...site, reason: 'not-averaged' }]
-  }
-  return outcome.result?.missing.filter(({ peer }) => peer === self) ?? []
+  // The site's own model had gained more than twice what the final mean has.
+  const own = ending.lossBeforeMean ?? Infinity
+  const hadLearned = before && after && own < before.loss && 2 * (after.loss - own) > before.loss - own
+  const isUndelivered = deliveries.own?.isLow && roster.withData.length > 0
+  return (
+    history.lackOf(self) ?? ((history.hasHardlyAveraged && hadLearned) || isUndelivered ? 'not-averaged' : undefined)
+  )
 }
 
 function partitionText({ views, roster }: Concluded): string {

@@ -1,6 +1,7 @@
 import type { MissingSite, NamedSite, RunResult } from '../../core/events/telemetry.ts'
 import type { Ending } from '../member/ending.ts'
 import type { Site } from '../sites/roster.ts'
+import { hasCaughtUp, lackingWork, type WorkFacts } from './missing-work.ts'
 import { type Lack, type Views, verdictOf } from './verdict.ts'
 
 /** Up to this many sites are all asked for their result. Beyond it, a mean's members hold it unless they deny that. */
@@ -8,7 +9,8 @@ export const ALL_ASKED = 32
 
 export type SiteAtEnd = Site & Record<'isPresent' | 'isRefused' | 'hasSameFrozen', boolean>
 
-export interface EndFacts extends Pick<RunResult, 'model' | 'shards'>, Record<'isDistinct' | 'isReplicated', boolean> {
+export interface EndFacts extends Pick<RunResult, 'model' | 'shards'>, WorkFacts {
+  isDistinct: boolean
   self: NamedSite
   sites: readonly SiteAtEnd[]
   ending: Ending
@@ -25,7 +27,9 @@ export function judgeResult(facts: EndFacts): Omit<RunResult, 'remedy'> {
   const those = (wanted: 'same' | 'other'): NamedSite[] =>
     sites.filter(site => modelOf(site, facts) === wanted).map(({ peer, name }) => ({ peer, name }))
   const unmet = earlier?.sharedWith.filter(({ peer }) => !sites.some(site => site.peer === peer)) ?? []
-  const missing = verdictOf(views, facts.watchers).flatMap(lack => named(lack, facts))
+  const voted = verdictOf(views, facts.watchers).filter(lack => !hasCaughtUp(lack, facts))
+  const short = lackingWork(facts).filter(({ peer }) => !voted.some(lack => lack.peer === peer))
+  const missing = [...voted, ...short].sort((a, b) => (a.peer < b.peer ? -1 : 1)).flatMap(lack => named(lack, facts))
   return {
     model,
     finalMean: ending.isMean || (earlier?.finalMean ?? false),
@@ -56,5 +60,6 @@ function named(lack: Lack, { self, sites, views }: EndFacts): MissingSite | [] {
   const met = [...(views.has(self.peer) ? [self] : []), ...sites].find(({ peer }) => peer === lack.peer)
   const [, heard] = [...views.values()].flatMap(view => view.find(({ peer }) => peer === lack.peer)?.name ?? [])
   const name = met?.name ?? heard
-  return name ? { ...lack, name } : []
+  const reason = sites.find(({ peer }) => peer === lack.peer)?.gone?.reason
+  return name ? { ...lack, name, ...(reason && !views.has(lack.peer) && { reason }) } : []
 }

@@ -7,7 +7,7 @@ import type { RunLength } from '../progress/run-length.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { PeerComponents } from './peer-options.ts'
 
-interface RecorderComponents extends PeerComponents, Pick<RunProgress, 'waits' | 'disclosure'> {
+interface RecorderComponents extends PeerComponents, Pick<RunProgress, 'waits' | 'accounts' | 'disclosure'> {
   member: SwarmMember
   runLength: RunLength
 }
@@ -27,8 +27,9 @@ export class StepRecorder implements SiteService {
 
   /** Records a step. @returns its report without the time of a pause, which is not a slow step */
   record(measured: StepReport): StepReport {
-    const { member, waits, disclosure, runLength, trainer, privacy, telemetry } = this.#c
+    const { member, waits, accounts, disclosure, runLength, trainer, privacy, telemetry } = this.#c
     const report = this.#hasPausedSinceStep ? { ...measured, wallMs: measured.stepMs } : measured
+    if (this.#hasPausedSinceStep) waits.skip()
     this.#hasPausedSinceStep = false
     const { step } = report
     // The tokens that this peer serves are counted by the peer whose text they are.
@@ -47,6 +48,7 @@ export class StepRecorder implements SiteService {
       staleness: median(member.averaging.averager.counters.staleness),
       tokensPerSecond: (own * 1000) / this.#meter.wallMs,
     })
+    accounts.onStep(report, own)
     return report
   }
 

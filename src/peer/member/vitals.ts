@@ -33,7 +33,7 @@ export const readingsSchema = z
 const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
 
 /** What a site can find wrong with the common model, the most specific first. */
-export const CONCERNS = ['skips', 'spike', 'data', 'answers', 'overfitting', 'reload'] as const
+export const CONCERNS = ['skips', 'spike', 'answers', 'overfitting', 'reload'] as const
 
 /** A fingerprint of the tensors that are neither averaged nor local, by which sites check that those are equal. */
 export const fingerprintSchema = z.object({

@@ -1,8 +1,7 @@
 import { DELIVERY_RENEWAL_MS, type Delivery, type SiteDelivery } from '../../core/events/delivery.ts'
-import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import type { Telemetry } from '../../core/events/telemetry.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { slowLinkText, undeliveredText } from '../../run/records/delivery-text.ts'
 import { deliverySchema } from '../../run/records/report-schema.ts'
 import type { Roster, Site } from '../sites/roster.ts'
 
@@ -23,7 +22,7 @@ interface DeliveriesComponents {
   ask(peer: PeerId): void
 }
 
-/** Records how each site's changes reach the shared model under `sparse`, and warns of a link that is too slow. */
+/** Records how each site's changes reach the shared model under `sparse`. */
 export class Deliveries {
   /** This site's delivery. It is rounded and seldom renewed, so that reports stay short and alike. */
   own: SiteDelivery | undefined
@@ -32,24 +31,20 @@ export class Deliveries {
   readonly #contactAt = new WeakMap<Site, number>()
   #steps = 0
   #renewedAt = -Infinity
-  #wasLow = false
-  #hasWarned = false
 
   constructor(components: DeliveriesComponents) {
     this.#c = components
   }
 
+  /** Whether the site has made enough steps for its delivery to be judged. */
+  get isSettled(): boolean {
+    return this.own !== undefined && this.#steps >= LOW.afterSteps
+  }
+
   onStep(): void {
     this.#steps++
     if (this.#c.clock.now() - this.#renewedAt < DELIVERY_RENEWAL_MS) return
-    if (!this.#renew(this.#steps >= LOW.afterSteps ? LOW.meanwhile : 0)) return
-    this.#askLongestUnheard()
-    if (this.#hasWarned) return
-    // The warning waits one renewal, by which time the other sites that the same link limits have said so too.
-    const message = this.#warning()
-    this.#hasWarned = this.#wasLow && message !== undefined
-    this.#wasLow = message !== undefined
-    if (this.#hasWarned) warn(this.#c.telemetry, 'change-undelivered', message)
+    if (this.#renew(this.#steps >= LOW.afterSteps ? LOW.meanwhile : 0)) this.#askLongestUnheard()
   }
 
   /** Measures the delivery a last time. Call it after the site has sent its final updates. */
@@ -66,11 +61,9 @@ export class Deliveries {
     if (now - (this.#recorded.get(site)?.at ?? -Infinity) >= DELIVERY_RENEWAL_MS / 2) this.#record(site)
   }
 
-  /** Records all sites' deliveries, and warns if one is low. Call it when the others have sent their last reports. */
+  /** Records all sites' deliveries. Call it when the others have sent their last reports. */
   conclude(): void {
     for (const site of this.#c.roster.sites) this.#record(site)
-    const message = this.#warning()
-    if (message) warn(this.#c.telemetry, 'change-undelivered', message)
   }
 
   /**
@@ -111,18 +104,6 @@ export class Deliveries {
     if (!site || clock.now() - at(site) < DELIVERY_RENEWAL_MS) return
     this.#contactAt.set(site, clock.now())
     ask(site.peer)
-  }
-
-  #warning(): string | undefined {
-    const { roster, self } = this.#c
-    const nameOf = (peer: PeerId): string => roster.named(peer).name
-    const others = roster.sites.map(({ peer, report }) => ({
-      id: peer,
-      name: nameOf(peer),
-      delivery: report?.delivery,
-    }))
-    const sites = [{ id: self, name: nameOf(self), delivery: this.own }, ...others]
-    return undeliveredText(sites, nameOf) ?? (this.#steps >= LOW.afterSteps ? slowLinkText(sites) : undefined)
   }
 }
 

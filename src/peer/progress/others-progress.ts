@@ -19,6 +19,7 @@ export interface OthersComponents
     | 'comparison'
     | 'weights'
     | 'deliveries'
+    | 'accounts'
     | 'policy'
     | 'plan'
     | 'pace'
@@ -40,11 +41,12 @@ export class OthersProgress {
   }
 
   onStatus(peer: PeerId, status: Status): void {
-    const { roster, following, models, member } = this.#c
+    const { roster, following, models, member, accounts } = this.#c
     const { startedAt } = roster.get(peer)?.status ?? status
     if (roster.onStatus(peer, status)) following.update()
     models.onStatus(peer, status, startedAt !== status.startedAt)
     if (member.life.hasModel) this.#updateMajority(peer)
+    accounts.renew()
   }
 
   #updateMajority(heard: PeerId): void {

@@ -4,6 +4,7 @@ import { SLOWEST_LINK } from '../../core/mesh/slowest-link.ts'
 import type { SumOutcome } from '../../core/vectors/parameters.ts'
 import type { SwarmMemberComponents } from '../member/swarm-member.ts'
 import type { Site } from '../sites/roster.ts'
+import { isForgotten } from '../sites/versions/model-version-tracker.ts'
 import type { OwnReport } from './own-report.ts'
 import type { Trackers } from './trackers.ts'
 
@@ -17,6 +18,8 @@ interface OwnProgressComponents extends Pick<SwarmMemberComponents, 'telemetry' 
 
 /** Follows this site through its run: it permits and counts the steps, and has each advance reported. */
 export class OwnProgress {
+  /** Whether the site first joined so late in the run that the model cannot learn its data. */
+  isTooLate = false
   readonly #c: OwnProgressComponents
   readonly #isResumed: boolean
 
@@ -52,12 +55,19 @@ export class OwnProgress {
 
   /** Called when the site holds the swarm's parameters. */
   onJoined(): void {
-    const { plan, ownReport, pace, lateJoin, weights, common, log } = this.#c
+    const { plan, ownReport, pace, weights, common, log } = this.#c
     ownReport.publish()
     // A user's loop that restarts must hear that the run is over before it begins a step, which would change the final model.
     if (plan.cut.aborted || plan.isPastDeadline) log.note({ now: true })
-    if (!this.#isResumed && pace.sites !== 'replaceable') lateJoin.onJoined(plan.done)
+    if (!this.#isResumed && pace.sites !== 'replaceable') this.#checkLateness()
     weights.onJoined(common.hasAveragingRounds)
+  }
+
+  #checkLateness(): void {
+    const { plan, telemetry } = this.#c
+    this.isTooLate = isForgotten(0, plan.done)
+    const message = `This site joined at ${Math.floor(100 * plan.done)}% of the run, too late for its data to count. It still gets the model`
+    if (this.isTooLate) warn(telemetry, 'joined-late', message)
   }
 
   /** Waits for slower sites. @returns the last step that this site may make before it asks again */
@@ -97,12 +107,10 @@ export class OwnProgress {
   }
 
   #countStep(report: StepReport, sum: SumOutcome | undefined): void {
-    const { plan, history, scaler, deliveries, lateJoin, pace, lag, roster, earlyEnd, telemetry, ownReport, log } =
-      this.#c
+    const { plan, history, scaler, deliveries, pace, lag, roster, earlyEnd, telemetry, ownReport, log } = this.#c
     plan.onStep(report)
     scaler.onStep(report.gradientNorm)
     deliveries.onStep()
-    lateJoin.onStep(report.loss)
     const { done } = plan
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
     const hasSlept = pace.mode === 'deadline' && done - history.done > lag.tolerance && roster.sites.length > 0
@@ -137,10 +145,9 @@ export class OwnProgress {
 
   /** Called after the site's last step, and again when the wait for the others is over. */
   onFinished(): void {
-    const { training, comparison, lateJoin, roster, following, ownReport, pace, log } = this.#c
+    const { training, comparison, roster, following, ownReport, pace, log } = this.#c
     training.abort('finished')
     comparison.onFinished()
-    lateJoin.onFinished()
     if (roster.isLarge) following.update()
     ownReport.publish()
     if (pace.mode !== 'free') log.note({ now: true })
@@ -153,11 +160,12 @@ export class OwnProgress {
 
   /** Called while the pacer waits for this site. */
   onWait(site: Site, ms: number, waitedMs: number): void {
-    const { roster, waits, log, member, mixing } = this.#c
+    const { roster, waits, log, member, mixing, accounts } = this.#c
     // A site that waits for its link does not set the pace: the link does.
     const isNetwork = roster.isPresent(site) && site.report?.progress?.waitsForNetwork
-    waits.add(isNetwork ? 'networkMs' : 'sitesMs', ms)
-    log.onWait(site, isNetwork ? 0 : ms)
+    if (!member.life.hasFinished) waits.add(isNetwork ? 'networkMs' : 'sitesMs', ms, roster.isPresent(site))
+    accounts.renew()
+    log.onWait(site)
     // Exchanges usually begin at steps, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less
     // and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))

@@ -1,24 +1,21 @@
 import type { Telemetry } from '../../core/events/telemetry.ts'
+import { WAITING, waitedShare } from '../../core/mesh/hold-up.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { TimeLeft } from '../../core/time/time-left.ts'
 import { MOST_LISTED } from '../member/site-report.ts'
 import type { Roster, Site } from '../sites/roster.ts'
 import type { SitePlan } from '../sites/site-plan.ts'
+import type { Accounts } from './accounts.ts'
 
-/** The milliseconds between two events, and over which waiting is averaged. */
-const MS = { every: 2000, memory: 30_000 }
-
-/**
- * The shares of the time spent waiting at which another site is said to set the pace (`paced`), and at which a deadline
- * would be better (`mostly`). Each state begins above the first share, and ends below the second.
- */
-const WAITING = { paced: [0.3, 0.15], mostly: [0.6, 0.4] } as const
+/** The milliseconds between two events. */
+const EVERY_MS = 2000
 
 interface ProgressLogComponents {
   clock: Clock
   telemetry: Telemetry
   plan: SitePlan
   roster: Roster
+  accounts: Pick<Accounts, 'own' | 'holdUp'>
   /** Returns the expected milliseconds that follow the last step. */
   endingMs(): number
 }
@@ -27,40 +24,35 @@ interface ProgressLogComponents {
 export class ProgressLog {
   readonly #left = new TimeLeft()
   readonly #c: ProgressLogComponents
-  /** For each site: a decaying sum of the milliseconds spent waiting for it. */
-  readonly #waits = new Map<Site, number>()
-  #recentMs = 0
-  #last: { at: number; done: number; isPaced: boolean; mostlyWaits: boolean } | undefined
+  #last: { at: number; done: number } | undefined
 
   constructor(components: ProgressLogComponents) {
     this.#c = components
   }
 
-  onWait(site: Site, ms: number): void {
-    const isPresent = this.#c.roster.isPresent(site)
-    if (isPresent) this.#waits.set(site, (this.#waits.get(site) ?? 0) + ms)
-    this.note({ away: isPresent ? undefined : site })
+  onWait(site: Site): void {
+    this.note({ awaited: site })
   }
 
   /**
-   * Records a `progress` event, unless the last one is recent and `now` is not set. `away` is an absent site that is
-   * awaited.
+   * Records a `progress` event, unless the last one is recent and `now` is not set. `awaited` is the site that this
+   * one is waiting for.
    */
-  note({ away, now = false }: { away?: Site | undefined; now?: boolean } = {}): void {
-    const { clock, telemetry, plan, roster } = this.#c
+  note({ awaited, now = false }: { awaited?: Site; now?: boolean } = {}): void {
+    const { clock, telemetry, plan, roster, accounts } = this.#c
     const at = clock.now()
     const last = this.#last
     const { done, steps } = plan
-    if (last && !now && (done < 1 || last.done === 1) && at - last.at < MS.every) return
+    if (last && !now && (done < 1 || last.done === 1) && at - last.at < EVERY_MS) return
+    const away = awaited && !roster.isPresent(awaited) ? awaited : undefined
     const ms = last && !away ? at - last.at : 0
-    const recentMs = this.#recentMs + ms
     this.#left.add(ms, done - (last?.done ?? done))
     const left = this.#left.of(1 - done)
-    const waits = [...this.#waits].filter(([site]) => !site.isExcused).sort(([, a], [, b]) => b - a)
-    const waiting = waits.reduce((sum, [, waited]) => sum + waited, 0) / Math.max(MS.every, recentMs)
-    const isPaced = waiting > WAITING.paced[last?.isPaced ? 1 : 0]
-    const mostlyWaits = waiting > WAITING.mostly[last?.mostlyWaits ? 1 : 0]
-    const slowest = away ?? (isPaced ? waits[0]?.[0] : undefined)
+    const waiting = waitedShare(accounts.own)
+    const { cause, site, isSevere = false } = accounts.holdUp ?? {}
+    const pacing = cause === 'processor' && waiting >= WAITING.held ? roster.get(site!.id) : undefined
+    // A site that has finished keeps no account of its time, and waits for whoever has not.
+    const slowest = away ?? (done >= 1 ? awaited : pacing)
     const isOut = (site: Site): boolean =>
       !site.gone &&
       (site.isExcused ||
@@ -71,7 +63,7 @@ export class ProgressLog {
       steps,
       millisecondsLeft: left && Math.round(left + this.#c.endingMs()),
       slowest: slowest && { ...roster.named(slowest.peer), done: slowest.done ?? 0, isAway: away !== undefined },
-      mostlyWaits,
+      mostlyWaits: pacing !== undefined && isSevere && waiting > WAITING.mostly,
       without:
         plan.pace.sites === 'needed'
           ? roster.withData
@@ -80,10 +72,6 @@ export class ProgressLog {
               .map(({ peer }) => roster.named(peer))
           : [],
     })
-    const decay = Math.exp(-ms / MS.memory)
-    this.#waits.clear()
-    for (const [site, waited] of waits) this.#waits.set(site, decay * waited)
-    this.#recentMs = decay * recentMs
-    this.#last = { at, done, isPaced, mostlyWaits }
+    this.#last = { at, done }
   }
 }

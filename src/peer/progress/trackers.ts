@@ -8,7 +8,6 @@ import { type FinishInit, lingerMs } from '../member/ending.ts'
 import { rulesOf } from '../member/rules.ts'
 import type { SiteReport } from '../member/site-report.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../member/swarm-member.ts'
-import { isLeftOut } from '../member/vitals.ts'
 import { SiteComparison } from '../sites/comparison/site-comparison.ts'
 import { Following } from '../sites/following.ts'
 import { Roster, type Site } from '../sites/roster.ts'
@@ -17,12 +16,12 @@ import { SiteReports } from '../sites/site-reports.ts'
 import { Majority } from '../sites/versions/majority.ts'
 import { ModelVersionTracker } from '../sites/versions/model-version-tracker.ts'
 import { PeerModelTracker } from '../sites/versions/peer-model-tracker.ts'
+import { Accounts } from './accounts.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
 import { Divergences } from './divergences.ts'
 import { EarlyEnd } from './early-end.ts'
 import { Lag, type LagCause } from './lag.ts'
-import { LateJoin } from './late-join.ts'
 import { LoopAgreement } from './loop-agreement.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES } from './pace-policies.ts'
@@ -86,7 +85,11 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
     },
   )
   const { pace } = plan
-  const waits = new WaitTimes({ ...components, self, roster, isLive, delivery: () => common.delivery }, run)
+  const waits: WaitTimes = new WaitTimes({
+    clock,
+    waitsForNetwork: () => mixing.isWaiting,
+    hasAveragingRounds: () => common.hasAveragingRounds,
+  })
   const sums = new SumTally(telemetry)
   // In a large swarm, waits change all the time, and travel with the next report.
   const onChange = (): void => {
@@ -112,6 +115,7 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
       roster,
       averagesGradients: common.sharesSteps,
       isUnmixed: peer => models.isUnmixed(peer),
+      lateSteps: (): number | undefined => deliveries.own?.lateSteps,
     },
     saved,
   )
@@ -142,15 +146,8 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
     init.introducer,
   )
   const scaler = new StepScaler({ ...components, plan, roster, disclosure, reputation }, run)
-  // Summed gradients learn most of a late site's data, even where its loss stays above the others'.
-  const othersLosses = (): number[] =>
-    disclosure.allows('training') && !common.sharesSteps
-      ? roster.withData.filter(site => !isLeftOut(site)).flatMap(({ peer }) => membership.get(peer)?.loss ?? [])
-      : []
-  const lateJoin = new LateJoin({ telemetry, othersLosses })
-  const log = new ProgressLog({ ...components, plan, roster })
   const weights = new WeightWarnings({ ...components, plan, roster }, run)
-  const deliveries = new Deliveries({
+  const deliveries: Deliveries = new Deliveries({
     ...components,
     self,
     roster,
@@ -158,6 +155,8 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
     publish: () => reports.publish(),
     ask: peer => void reports.exchangeReports(peer, components.training),
   })
+  const accounts = new Accounts({ ...components, self, plan, roster, waits, history, deliveries, disclosure }, run)
+  const log = new ProgressLog({ ...components, plan, roster, accounts })
   const pacer = new Pacer(
     { ...components, plan, roster, self, waiting, isAwaitedBy: ({ report }) => common.isAwaitedBy(report) },
     {
@@ -171,6 +170,6 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
   membership.watch(({ change, peer }) => change === 'joined' || roster.onAbsent(peer))
   membership.watch(() => following.update())
   const sites = { member, common, plan, pace, roster, reports, following, history, models, majority, comparison }
-  const pacing = { pacer, policy, lag, onLagging, waits, waiting, mixing, earlyEnd, lateJoin }
+  const pacing = { pacer, policy, lag, onLagging, waits, waiting, mixing, earlyEnd, accounts }
   return { ...sites, ...pacing, disclosure, sums, deliveries, divergences, scaler, weights, log, agreement } as const
 }

@@ -1,80 +1,120 @@
-import type { Delivery } from '../../core/events/delivery.ts'
-import { type StepEvent, type Telemetry, type Waited, warn } from '../../core/events/telemetry.ts'
-import { isLinkLimited, linkRemedy } from '../../core/mesh/link-limit.ts'
+import type { Account } from '../../core/events/account.ts'
+import type { StepEvent, Waited } from '../../core/events/telemetry.ts'
 import type { Clock } from '../../core/time/clock.ts'
-import type { PeerId } from '../../network/transport.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
-import { rulesOf } from '../member/rules.ts'
-import type { Roster } from '../sites/roster.ts'
-import { PathSpeeds, type SlowLink } from './path-speeds.ts'
+import { PathSpeeds } from './path-speeds.ts'
 
-const COMPARED_WITHIN_MS = 60_000
+/** Recent times are means over about so many milliseconds. */
+const MEMORY_MS = 30_000
+
+/** A site is idle once its latest step is this many milliseconds ago, and this many times as long as it took. */
+const IDLE = { ms: 5000, times: 3 }
+
+/** Milliseconds by what they went into, and the tokens of those steps. */
+type Spent = Record<'wallMs' | 'stepMs' | 'tokens' | keyof Waited, number>
+
+type Times = Pick<Account, 'seconds' | 'computing' | 'sites' | 'network' | 'speed' | 'isIdle'>
+
+const nothing = (): Spent => ({ wallMs: 0, stepMs: 0, tokens: 0, sitesMs: 0, networkMs: 0 })
 
 interface WaitComponents {
-  self: PeerId
-  clock: Clock
-  telemetry: Telemetry
-  roster: Pick<Roster, 'named' | 'sites'>
-  isLive(peer: PeerId): boolean
-  /** Returns the delivery under `sparse`, which measures its paths by itself. */
-  delivery(): Delivery | undefined
+  clock: Pick<Clock, 'now'>
+  /** Whether a wait for the network is under way, which `add` is told of only when it is over. */
+  waitsForNetwork(): boolean
+  /** Whether the site stands still in averaging rounds, of which `add` is also told afterwards. */
+  hasAveragingRounds(): boolean
 }
 
-/** Collects why a site did not train between two steps, and warns once if a link is the limit. */
+/** Collects where a site's time goes from its first step on: into steps, or into waiting for sites or for the network. */
 export class WaitTimes {
-  readonly paths: PathSpeeds
+  readonly paths = new PathSpeeds()
   readonly #c: WaitComponents
-  readonly #run: RunSpecification
+  /** The waits since the last step. */
   #waited: Waited = { sitesMs: 0, networkMs: 0 }
-  #networkMs = 0
-  #firstStepAt: number | undefined
-  #hasWarned = false
+  readonly #recent = nothing()
+  readonly #total = nothing()
+  /** When time was last counted, and when the latest step ended. Both are unset before the first step. */
+  #at: { counted: number; step: number } | undefined
+  #steps = 0
+  #latestStepMs = 0
 
-  constructor(components: WaitComponents, run: RunSpecification) {
+  constructor(components: WaitComponents) {
     this.#c = components
-    this.#run = run
-    this.paths = new PathSpeeds(components.self)
   }
 
-  add(cause: keyof Waited, ms: number): void {
+  /** @param isHoldUp false for the wait for an absent site, which says nothing about the speed of the present ones */
+  add(cause: keyof Waited, ms: number, isHoldUp = true): void {
     this.#waited[cause] += ms
+    if (isHoldUp) this.#count({ [cause]: ms })
+    else this.skip()
+  }
+
+  /** Leaves out the time since the last step or wait, as after a pause. */
+  skip(): void {
+    if (this.#at) this.#at.counted = this.#c.clock.now()
+  }
+
+  /** Drops the recent waits, whose cause is gone. */
+  forgetWaits(): void {
+    Object.assign(this.#recent, { wallMs: this.#recent.stepMs, sitesMs: 0, networkMs: 0 })
   }
 
   /** Returns the waiting times for a step's event, and starts counting anew. Call it after each step. */
-  take(): Pick<StepEvent, 'waited' | 'limitedBy'> {
-    const { clock, telemetry, self } = this.#c
+  take(): Pick<StepEvent, 'waited'> {
     const waited = this.#waited
     this.#waited = { sitesMs: 0, networkMs: 0 }
-    if (this.#firstStepAt === undefined) this.#firstStepAt = clock.now()
-    else this.#networkMs += waited.networkMs
-    const isLimited = isLinkLimited(this.#networkMs, clock.now() - this.#firstStepAt)
-    const slow = isLimited ? this.#slowLink() : undefined
-    // One path cannot be compared, so among several sites the warning waits for a second one, but not for ever.
-    const isEarly =
-      slow?.partner !== undefined && this.#c.roster.sites.length > 1 && this.#networkMs < COMPARED_WITHIN_MS
-    if (isLimited && !isEarly && !this.#hasWarned) {
-      this.#hasWarned = true
-      const { name, isMasked } = rulesOf(this.#run)
-      const message = `This site mostly waits for the network${this.#describe(slow)}. ${linkRemedy(name, isMasked)}`
-      warn(telemetry, 'link-limited', message)
-    }
+    return waited.sitesMs + waited.networkMs > 0 ? { waited } : {}
+  }
+
+  onStep(stepMs: number, tokens: number): void {
+    const now = this.#c.clock.now()
+    // The first step also compiles, so it counts only until there is a second one.
+    if (++this.#steps === 2)
+      for (const spent of [this.#recent, this.#total])
+        Object.assign(spent, { wallMs: Math.max(0, spent.wallMs - spent.stepMs), stepMs: 0, tokens: 0 })
+    this.#at = { counted: this.#at?.counted ?? now - stepMs, step: now }
+    this.#latestStepMs = stepMs
+    this.#count({ stepMs, tokens })
+  }
+
+  /** The times of about the last half minute; undefined before the first step. */
+  recent(): Times | undefined {
+    if (!this.#at) return undefined
+    const now = this.#c.clock.now()
+    const { wallMs, networkMs } = this.#recent
+    const uncountedMs = now - this.#at.counted
+    const roundMs = this.#c.hasAveragingRounds() ? Math.max(0, uncountedMs - 2 * this.#latestStepMs) : 0
+    const pendingMs = this.#c.waitsForNetwork() ? uncountedMs : roundMs
+    const isIdle = now - this.#at.step > Math.max(IDLE.ms, IDLE.times * this.#latestStepMs)
+    const times = this.#times({ ...this.#recent, wallMs: wallMs + pendingMs, networkMs: networkMs + pendingMs })
+    return { ...times, seconds: Math.round((this.#total.wallMs + pendingMs) / 1000), ...(isIdle && { isIdle }) }
+  }
+
+  /** The times of the whole session; undefined without a step. */
+  total(): Times | undefined {
+    return this.#at && this.#times(this.#total)
+  }
+
+  #times({ wallMs, stepMs, tokens, sitesMs, networkMs }: Spent): Times {
+    // The stages of a pipeline compute while they wait.
+    const allMs = Math.max(wallMs, stepMs + sitesMs + networkMs) || 1
     return {
-      ...(waited.sitesMs + waited.networkMs > 0 && { waited }),
-      ...(slow && slow.site !== self && { limitedBy: slow.site }),
+      seconds: Math.round(wallMs / 1000),
+      computing: stepMs / allMs,
+      sites: sitesMs / allMs,
+      network: networkMs / allMs,
+      speed: stepMs > 0 ? Number(((1000 * tokens) / stepMs).toPrecision(3)) : 0,
     }
   }
 
-  #slowLink(): SlowLink | undefined {
-    const measured = this.paths.slowLink(this.#c.isLive)
-    const site = measured?.partner ? undefined : this.#c.delivery()?.limitedBy
-    return site ? { site } : measured
-  }
-
-  #describe(slow: SlowLink | undefined): string {
-    if (!slow) return ''
-    const nameOf = (peer: PeerId): string => this.#c.roster.named(peer).name
-    if (slow.partner) return `: the link between it and ${nameOf(slow.partner)} is the limit`
-    if (slow.site !== this.#c.self) return `: ${nameOf(slow.site)}'s link is much slower than the others`
-    return `: no other site's link stands out, so ${nameOf(slow.site)}'s own is the limit, or all are as slow`
+  #count(news: Partial<Spent>): void {
+    if (!this.#at) return
+    const now = this.#c.clock.now()
+    const added: Spent = { ...nothing(), ...news, wallMs: now - this.#at.counted }
+    const decay = Math.exp(-added.wallMs / MEMORY_MS)
+    this.#at.counted = now
+    for (const key of Object.keys(added) as (keyof Spent)[]) {
+      this.#total[key] += added[key]
+      this.#recent[key] = decay * this.#recent[key] + added[key]
+    }
   }
 }

@@ -1,13 +1,6 @@
 import type { Delivery, SiteDelivery } from '../../core/events/delivery.ts'
-import { median } from '../../core/math/median.ts'
-import { linkRemedy } from '../../core/mesh/link-limit.ts'
+import { linkRemedy } from '../../core/mesh/hold-up.ts'
 import { namesText } from './result-text.ts'
-
-/**
- * A site's own link is slow below this share of the usual density. Density swings tenfold even on equal links, so its
- * changes must also be this many times as late as usual.
- */
-const SLOW = { density: 0.5, lateness: 2.5 }
 
 type NameOf = (peer: string) => string
 
@@ -50,24 +43,3 @@ export const lateText = (steps: number): string => `${Math.round(steps)} ${Math.
 /** Words a delivery for a status line: how late changes arrive, or how few of them do if that is too little. */
 export const deliveryText = ({ delivered, lateSteps, isLow }: SiteDelivery): string =>
   isLow || lateSteps === undefined ? `${shareText(delivered)} delivered` : `changes ${lateText(lateSteps)} late`
-
-/** Returns one line about a link that is much slower than the other sites'; undefined if there is none. */
-export function slowLinkText(
-  sites: readonly { id: string; name: string; delivery?: SiteDelivery | undefined }[],
-): string | undefined {
-  const all = sites.flatMap(({ id, name, delivery }) => (delivery ? { ...delivery, id, name } : []))
-  // With two sites, either end may be the slow one.
-  if (all.length < 3) return undefined
-  const usual = (key: 'density' | 'lateSteps'): number => median(all.map(site => site[key] ?? 0))
-  const lags = ({ id, limitedBy, density, lateSteps = 0 }: (typeof all)[number]): boolean =>
-    limitedBy === id && density < SLOW.density * usual('density') && lateSteps > SLOW.lateness * usual('lateSteps')
-  // A site names its own link whenever its paths are alike, so that is no evidence.
-  const limitsMost = (named: string): boolean =>
-    2 * all.filter(({ id, limitedBy }) => id !== named && limitedBy === named).length > all.length - 1
-  const slow = all.find(site => site.takesMerged || lags(site) || limitsMost(site.id))
-  if (!slow) return undefined
-  const late = `its changes arrive ${lateText(slow.lateSteps ?? 0)} late, against ${Math.round(usual('lateSteps'))} at most sites`
-  const effects = [slow.takesMerged && 'it gets their updates merged', lags(slow) && late].filter(Boolean)
-  const effect = effects.length > 0 ? `, so ${effects.join(', and ')}` : ", and limits all sites' updates"
-  return `${slow.name}'s link is much slower than the others${effect}. ${linkRemedy('sparse')}, or get a faster link.`
-}

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { accountSchema } from '../../core/events/account.ts'
 import type { ExchangeFailure, Recorded, TelemetryEvent } from '../../core/events/telemetry.ts'
 import { PEER_NAME } from '../../core/mesh/peer-name.ts'
 import {
@@ -70,7 +71,6 @@ export const recordedSchema = z.discriminatedUnion('type', [
     stepMs: real,
     wallMs: real,
     waited: z.object({ sitesMs: z.number().min(0), networkMs: z.number().min(0) }).optional(),
-    limitedBy: z.string().optional(),
     privacy: z.object({ spent: real, of: real }).optional(),
   }),
   z.object({
@@ -110,6 +110,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     loss: z.number().nullable(),
     staleness: z.number(),
     tokensPerSecond: z.number(),
+    account: accountSchema.optional(),
     backend: text,
     shards: z.array(text).optional(),
   }),
@@ -208,6 +209,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     bytes: count,
   }),
   z.object({ ...stamp, type: z.literal('waiting'), wait: waitSchema.optional() }),
+  z.object({ ...stamp, type: z.literal('account'), account: accountSchema }),
   z.object({ ...stamp, type: z.literal('delivery'), peer: text, delivery: deliverySchema }),
   z.object({
     ...stamp,

@@ -6,9 +6,11 @@ import {
   type RunReport,
   type Score,
 } from '../../core/events/run-report.ts'
+import { WHOLE } from '../../core/mesh/held-out.ts'
+import { holdUpOf, holdUpText } from '../../core/mesh/hold-up.ts'
 import { areMany } from '../../core/mesh/spread.ts'
 import { clearlyLowerLoss, isFinalMoreAccurate, isLuckyStart } from './best-scores.ts'
-import { lateText, limitText, shareText, slowLinkText, undeliveredText } from './delivery-text.ts'
+import { lateText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { missingText, namesText, REASONS, shardNotes } from './result-text.ts'
 
@@ -98,13 +100,19 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
   const metrics = new Set(sites.flatMap(({ after }) => Object.keys(after?.metrics ?? {})))
   const [exactTitle, exact] = change('exact match', exactText)
   const nameOf = (peer: string): string => sites.find(({ id }) => id === peer)?.name ?? peer.slice(-6)
-  const undelivered = undeliveredText(sites, nameOf) ?? slowLinkText(sites)
+  const holdUp = report.omitted ? undefined : holdUpOf(sites.filter(({ account }) => account))
+  const limits = [
+    undeliveredText(sites, nameOf),
+    holdUp && (holdUp.site || holdUp.isSevere) && `${holdUpText(holdUp)}.`,
+  ]
+  const lacksWork = sites.some(({ account }) => account && account.work < WHOLE)
   const part = areMany(sites.length) ? finePercent : percent
   const all: Column[] = [
     ['site', ({ name }) => name],
     ['examples', ({ examples }) => examples?.toString() ?? null],
     ['skipped', ({ skipped }) => skipped?.toString() ?? null],
     ['share', ({ share }) => (share === null ? null : part(share))],
+    ['work in model', ({ account }) => (account && lacksWork ? percent(account.work) : null)],
     ['weight', ({ weight }) => (weight === undefined ? null : part(weight))],
     ['epsilon', ({ privacy }) => (privacy ? `${privacy.epsilon ?? 'unknown'}` : null)],
     ['validated on', site => (site.after?.count && !showsExact(site) ? `${site.after.count}` : null)],
@@ -116,13 +124,12 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     ...loggedColumns(sites, metrics),
     ['late by', ({ delivery }) => (delivery?.lateSteps === undefined ? null : lateText(delivery.lateSteps))],
     ['density', ({ delivery }) => (delivery ? shareText(delivery.density) : null)],
-    ['limited by', ({ delivery }) => (delivery ? limitText(delivery, nameOf) : null)],
   ]
   const columns = all.filter(([, cell]) => sites.some(site => cell(site) !== null))
   return {
     titles: columns.map(([title]) => title),
     rows: sites.map(site => columns.map(([, cell]) => cell(site) ?? '-')),
-    notes: [...(undelivered ? [undelivered] : []), ...bestNotes(report), ...notesOf(report)],
+    notes: [...limits.filter(line => typeof line === 'string'), ...bestNotes(report), ...notesOf(report)],
   }
 }
 

@@ -4,7 +4,7 @@ import type { MissingSite, NamedSite, RunResult } from '../../core/events/teleme
 const MOST_NAMED = 8
 
 export const REASONS: Record<MissingSite['reason'], string> = {
-  absent: 'was away towards the end',
+  absent: 'was away for too long',
   differs: 'was left out because it trained differently',
   late: 'joined too late to count',
   slow: 'fell too far behind',

@@ -1,3 +1,4 @@
+import type { Account } from '../../core/events/account.ts'
 import type { SiteDelivery } from '../../core/events/delivery.ts'
 import {
   ALL_PEERS,
@@ -66,6 +67,8 @@ export interface PeerSummary extends ExchangeTotals {
   readonly progress?: ProgressEvent | undefined
   /** How much of the site's learning reaches the shared model, only under `sparse` averaging. */
   readonly delivery?: SiteDelivery | undefined
+  /** The latest account of this session. */
+  readonly account?: Account | undefined
   /** The wait that the peer last reported, while it lasts. */
   readonly waiting?: (Wait & { time: number }) | undefined
   /** The run's final model and who shares it; undefined until the run is over. */
@@ -214,6 +217,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
         ...(event.state === 'paused' && { pace: { ...state.pace, marks: undefined } }),
         ...(event.state === 'starting' && state.result && { result: undefined, report: undefined }),
         ...(event.state === 'starting' && state.concerns && { concerns: undefined }),
+        ...(event.state === 'starting' && state.account && { account: undefined }),
         ...(event.state === 'starting' && state.best && { best: undefined }),
         ...(event.best && { best: event.best }),
         ...(state.waiting && { waiting: undefined }),
@@ -230,6 +234,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
       return { waiting: event.wait && { ...event.wait, time: event.time } }
     case 'delivery':
       return event.peer === event.by ? { delivery: event.delivery } : {}
+    case 'account':
+      return { account: event.account }
     case 'concerns':
       return { concerns: event.concerns }
     case 'progress':

@@ -39,7 +39,7 @@ const HEAVIER_LOSS = 0.97
 const isCut = ({ layout }: Combination): boolean => layout === 'stages' || layout === 'slices'
 
 /** Without a wait, the others would finish during the sleep or the outage. */
-function lifeOf(combination: Combination, ids: readonly string[]): Life {
+export function lifeOf(combination: Combination, ids: readonly string[]): Life {
   const [{ trouble }, sites] = [combination, ids.at(-1)!]
   const faults: Record<typeof trouble, Fault[]> = {
     slow: [],
@@ -60,7 +60,7 @@ function lifeOf(combination: Combination, ids: readonly string[]): Life {
   }
 }
 
-function specificationOf(combination: Combination, task: Task): RunSpecification {
+function specificationOf(combination: Combination, task: Task, changes: object): RunSpecification {
   const { layout, weights, trainer, algorithm } = combination
   const sections = {
     averaging: { ...averagingOf(combination), ...FOR_SHORT_RUN[algorithm] },
@@ -72,7 +72,7 @@ function specificationOf(combination: Combination, task: Task): RunSpecification
   return resolveDefaults(
     trainer === 'loop'
       ? externalSpecification({ tensors: tensorsOf(task.pools.a!) }, sections)
-      : parseSpecification(JSON.stringify({ ...settingsOf(layout), ...split, ...sections })),
+      : parseSpecification(JSON.stringify({ ...settingsOf(layout), ...split, ...sections, ...changes })),
     { start: {} },
   )
 }
@@ -80,8 +80,8 @@ function specificationOf(combination: Combination, task: Task): RunSpecification
 const partsOf = ({ layout }: Combination, { pools }: Task, site: string): ShardTrainers =>
   new ShardTrainers(pools[site] ?? pools.a!, { kind: layout === 'stages' ? 'stage' : 'slice', count: 2 })
 
-function workloadOf(combination: Combination, task: Task, examples: Record<string, number>) {
-  const specification = specificationOf(combination, task)
+export function workloadOf(combination: Combination, task: Task, examples = EXAMPLES, changes = {}) {
+  const specification = specificationOf(combination, task, changes)
   const disks: Record<string, { saved?: SavedAdam }> = {}
   const [finalMean, withMoments] = [new FinalMeanWatch(), new Set<string>()]
   const workload: Workload = {

@@ -15,7 +15,6 @@ const titles: Readonly<Record<AlertKind, string>> = {
   'memory-high': 'Low memory',
   'peer-warning': 'Warning',
   'peer-lost': 'Peer lost',
-  'consensus-distance-growing': 'Consensus distance grows',
 }
 
 export interface AlertsElements {

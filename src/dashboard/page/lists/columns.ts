@@ -1,6 +1,6 @@
 import { ago, bytes, capitalized, count, loss, NONE, percent, quantity, whole } from '../../../browser/format.ts'
 import type { PeerState } from '../../api/state.ts'
-import { departureWord, knownStepOf } from '../figures.ts'
+import { departureWord, isWaiting, knownStepOf, speedOf } from '../figures.ts'
 import { type HostedShard, lackOf, shardsText } from '../hosted-shards.ts'
 import type { TableColumn } from './table-column.ts'
 
@@ -38,11 +38,16 @@ export const columns: readonly Column[] = [
       [shardsText(peer), lackOf(peer, parts).split(',')[0]].filter(Boolean).join(': ') || NONE,
   },
   numeric('loss', 'Loss', peer => peer.loss, loss, { title: 'Training loss, mean of the recent steps' }),
-  numeric('speed', 'Speed', peer => peer.tokensPerSecond, count, {
+  numeric('speed', 'Speed', speedOf, count, {
+    title: 'Speed while it computes, without its waits',
     labelIn: ({ unit }) => capitalized(`${unit}s/s`),
     optional: true,
   }),
   numeric('step', 'Step', knownStepOf, whole, { room: 'medium' }),
+  numeric('training', 'Training', peer => peer.account?.computing ?? peer.trainingShare, percent, {
+    title: 'Share of its recent time in training steps',
+    room: 'medium',
+  }),
   numeric('late', 'Steps late', peer => peer.delivery?.lateSteps ?? null, quantity, {
     title: 'Steps that its changes take to reach the shared model',
     optional: true,
@@ -52,15 +57,6 @@ export const columns: readonly Column[] = [
     room: 'medium',
     optional: true,
   }),
-  {
-    key: 'limit',
-    label: 'Limited by',
-    words: true,
-    room: 'medium',
-    optional: true,
-    sortBy: peer => peer.delivery?.limitText ?? null,
-    text: peer => peer.delivery?.limitText ?? NONE,
-  },
   {
     key: 'exchanges',
     label: 'Exchanges',
@@ -78,10 +74,6 @@ export const columns: readonly Column[] = [
   numeric('consensusDistance', 'Consensus', peer => peer.consensusDistance, quantity, {
     title: 'Distance to its partners, RMS per parameter',
     optional: true,
-    room: 'wide',
-  }),
-  numeric('training', 'Training', peer => peer.trainingShare, percent, {
-    title: 'Share of wall time in training steps',
     room: 'wide',
   }),
   {
@@ -107,7 +99,7 @@ export function densityWords(density: number | null): string {
 export function stateWords(peer: PeerState, { now, finalStep }: Moment): string {
   if (peer.presence === 'lost') return `lost ${ago(peer.missingSince ?? peer.lastSeenAt, now)}`
   if (peer.presence === 'left') return departureWord(peer, finalStep)
-  if (peer.state === 'lingering') return 'waiting'
+  if (isWaiting(peer)) return 'waiting'
   return peer.fraction === null ? peer.state : `${peer.state} ${percent(peer.fraction)}`
 }
 

@@ -7,13 +7,11 @@ import type { PeerId } from '../../../network/transport.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import type { FinishedStep, ServiceStart, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
-import { isLeftOut } from '../../member/vitals.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 import type { Concerns } from '../../sites/comparison/concerns.ts'
 import { jointLoss, type SiteScore } from './best-model.ts'
 import { confirmsSpike, LossSpike } from './loss-spike.ts'
 import { Overfitting } from './overfitting.ts'
-import { StalledLoss } from './stalled-loss.ts'
 
 /** The largest number of incidents of one kind, and of peers, that are remembered. */
 const MOST = { ofKind: 12, peers: MOST_SITES }
@@ -23,9 +21,6 @@ const MOST = { ofKind: 12, peers: MOST_SITES }
  * between two recorded partitions.
  */
 const MS = { look: 2000, partitions: 15_000 }
-
-/** After more than this many steps without a site, the model fits only the others' data. */
-const APART_STEPS = 40
 
 type Standing = ConcernsEvent['concerns'][number]
 
@@ -37,7 +32,7 @@ const withAdvice = ({ reason, message }: Standing): Standing => ({
 
 interface IncidentsComponents
   extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer' | 'transport'>,
-    Pick<RunProgress, 'plan' | 'roster'> {
+    Pick<RunProgress, 'accounts'> {
   member: Pick<SwarmMember, 'hasText' | 'isLeftOut' | 'membership' | 'progress'>
   concerns: Concerns
   scores: SiteScores
@@ -46,8 +41,8 @@ interface IncidentsComponents
 }
 
 /**
- * Notices what disturbs a run (restarts, partitions, loss spikes, overfitting, data that is not learned, and
- * rollbacks), and records it for the alerts, the charts and the report.
+ * Notices what disturbs a run (restarts, partitions, loss spikes, overfitting and rollbacks), and
+ * records it for the alerts, the charts and the report.
  */
 export class Incidents implements SiteService {
   readonly #c: IncidentsComponents
@@ -59,14 +54,10 @@ export class Incidents implements SiteService {
   #own = new Overfitting()
   /** Watches the joint loss of the candidates for the best model, for as long as the same sites score them. */
   #joint: { peers: string; overfitting: Overfitting } | undefined
-  #stalled = new StalledLoss()
   #hasWarnedOfOverfitting = false
   #hasStepped = false
   /** When each peer was last heard, and this site's step then. */
-  readonly #heard = new Map<
-    PeerId,
-    Pick<Status, 'startedAt'> & { at: number; step: number; theirStep: number; isLost?: true }
-  >()
+  readonly #heard = new Map<PeerId, Pick<Status, 'startedAt'> & { at: number; step: number; isLost?: true }>()
   #concerns: ConcernsEvent['concerns'] = []
   #lookedAt = -Infinity
   #healedAt = -Infinity
@@ -101,25 +92,19 @@ export class Incidents implements SiteService {
   }
 
   /** Records a partition when a lost peer returns without having restarted: it was cut off, or asleep. */
-  onStatus(peer: PeerId, { startedAt, step: theirStep }: Status): void {
+  onStatus(peer: PeerId, { startedAt }: Status): void {
     const { clock, member } = this.#c
     const [before, at] = [this.#heard.get(peer), clock.now()]
-    remember(this.#heard, peer, { startedAt, at, theirStep, step: member.progress.step }, MOST.peers)
-    // After a long separation, whichever side trained on, a site's loss on its own classes rises when the others' data
-    // comes in. That is no spike, so the detector starts afresh.
-    if (
-      (!before || before.isLost || before.startedAt !== startedAt) &&
-      Math.max(member.progress.step - (before?.step ?? 0), before ? theirStep - before.theirStep : 0) > APART_STEPS &&
-      !this.hasSpike
-    )
-      this.#spike = new LossSpike()
+    remember(this.#heard, peer, { startedAt, at, step: member.progress.step }, MOST.peers)
+    // When another site comes or returns, its data raises the loss on this site's own classes. That is no spike.
+    if ((!before || before.isLost || before.startedAt !== startedAt) && !this.hasSpike) this.#spike.forgetUsual()
     if (!before?.isLost || before.startedAt !== startedAt || at - this.#healedAt < MS.partitions) return
     this.#healedAt = at
     this.note('partition', before.step, at - before.at)
   }
 
   onStep({ loss }: FinishedStep): void {
-    const { concerns, clock, scores, member, trainer } = this.#c
+    const { concerns, clock, scores, member, trainer, accounts } = this.#c
     if (!member.hasText) return
     const held = this.#isSpikeTold
     if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss)
@@ -129,28 +114,18 @@ export class Incidents implements SiteService {
     if (!this.hasSpike) this.#calmAt = member.progress.step
     // What a user's loop minimizes may rise by design, as in a GAN or a curriculum.
     const isOwnLoop = trainer.finished !== undefined
-    const holds = this.hasSpike && (held || !isOwnLoop || confirmsSpike(scores.curve, this.#calmAt))
+    const isConfirmed = isOwnLoop ? confirmsSpike(scores.curve, this.#calmAt) : this.#spike.hasLasted
+    const holds = this.hasSpike && (held || this.#spike.isFromStart || isConfirmed)
     this.#isSpikeTold = holds
     if (holds && !held) this.note('spike', this.#calmAt + 1)
     concerns.set('spike', holds)
-    this.#judgeData(loss)
+    if (holds !== held) accounts.onSpike(holds)
     if (holds !== held || clock.now() - this.#lookedAt >= MS.look) this.#look()
-  }
-
-  /** Updates the finding that the model does not learn this site's data. Only sites that share its model compare. */
-  #judgeData(loss: number): void {
-    const { concerns, member, plan, roster } = this.#c
-    if (plan.pace.sites === 'replaceable' || member.isLeftOut) return
-    this.#stalled.add(loss, plan.done, () =>
-      roster.withData.flatMap(site =>
-        roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) ? (site.status?.loss ?? []) : [],
-      ),
-    )
-    concerns.set('data', this.#stalled.holds)
   }
 
   onValidation(evaluation: Evaluation | undefined): void {
     if (!evaluation) return
+    this.#c.accounts.onScores(this.#c.scores)
     this.#own.onValidation(evaluation.loss, this.#c.scores.before?.loss)
     // A finished run that is started again makes no step, and retains its earlier finding.
     if (this.#hasStepped) this.#judgeOverfitting()
@@ -193,7 +168,6 @@ export class Incidents implements SiteService {
   onRollback(): void {
     this.#spike = new LossSpike()
     this.#own = new Overfitting()
-    this.#stalled = new StalledLoss()
     this.#joint = undefined
     this.#judgeOverfitting()
     this.note('rollback')

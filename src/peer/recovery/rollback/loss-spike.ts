@@ -2,9 +2,16 @@ import { median } from '../../../core/math/median.ts'
 
 /**
  * Numbers of steps. `recent`: in the median that ignores single bad batches. `least`: before the usual loss is known.
- * `usual`: over which the usual loss is averaged. `limit`: over which the limit may rise.
+ * `usual`: over which the usual loss is averaged. `limit`: over which the limit may rise. `lasting`: after which a
+ * spike has not passed by itself.
  */
-const STEPS = { recent: 9, least: 40, usual: 50, limit: 500 }
+const STEPS = { recent: 9, least: 40, usual: 50, limit: 500, lasting: 20 }
+
+/**
+ * Before the usual loss is known, two steps in a row make a spike if the `higher` and the `lower` of their losses are
+ * so many times the starting one. Both must exceed it by `excess`, since a loss near zero can multiply and do no harm.
+ */
+const FIRST_STEPS = { higher: 3.5, lower: 2, excess: 1 }
 
 /**
  * A spike exceeds the usual loss by all of these: so many standard deviations, a share of the usual loss, and a share
@@ -15,29 +22,61 @@ const RISE = { deviations: 4, ofUsual: 0.5, ofFall: 0.5 }
 /** A loss has fallen once it is this share below the first loss, and a spike is over this share below the limit. */
 const MARGIN = 0.2
 
+const hasMultiplied = (losses: readonly number[], first: number): boolean =>
+  Math.max(...losses) > FIRST_STEPS.higher * first &&
+  Math.min(...losses) > Math.max(FIRST_STEPS.lower * first, first + FIRST_STEPS.excess)
+
 /** Tells from a site's training losses whether the model has suddenly lost much of what it had learned. */
 export class LossSpike {
   /** Whether the loss is in a spike. */
   holds = false
-  readonly #recent: number[] = []
+  /** Whether that spike began in the first steps, and has left the model worse than it was at the start. */
+  isFromStart = false
+  #recent: number[] = []
+  #steps = 0
+  #first = 0
+  #heldSteps = 0
   #highest = -Infinity
   #count = 0
   #mean = 0
   #variance = 0
   #limit = Infinity
 
+  get hasLasted(): boolean {
+    return this.#heldSteps >= STEPS.lasting
+  }
+
+  /** Learns the usual loss anew, because the model has changed for a harmless reason. */
+  forgetUsual(): void {
+    this.#count = 0
+    this.#limit = Infinity
+  }
+
   /**
    * Takes the training loss of one step.
    * @param start the loss of the run's starting model, which a restarted site has not seen in this session
    */
   add(loss: number, start = -Infinity): void {
-    if (!Number.isFinite(loss) || this.#recent.push(loss) <= STEPS.recent) return
-    // Only losses that have left the median count as usual, or a spike would hide itself.
-    const earlier = this.#recent.shift()!
-    if (!this.holds) this.#learn(earlier, start)
+    if (!Number.isFinite(loss)) return
+    if (this.#steps++ === 0) this.#first = loss
     const held = this.holds
-    this.holds = median(this.#recent) > this.#limit - (held ? MARGIN * Math.abs(this.#limit) : 0)
-    if (held && !this.holds) this.#recent.length = 0
+    const first = Math.max(this.#first, start)
+    const isEarly = this.#steps < STEPS.least + STEPS.recent
+    this.#recent.push(loss)
+    if (!held && isEarly && hasMultiplied(this.#recent.slice(-2), first)) {
+      this.holds = this.isFromStart = true
+      this.#recent = [loss]
+    } else if (this.#recent.length > STEPS.recent) {
+      // Only losses that have left the median count as usual, or a spike would hide itself.
+      const earlier = this.#recent.shift()!
+      if (!held) this.#learn(earlier, start)
+      const limit = this.isFromStart ? first + 2 * MARGIN * Math.abs(first) : this.#limit
+      this.holds = median(this.#recent) > limit - (held ? MARGIN * Math.abs(limit) : 0)
+    }
+    this.#heldSteps = this.holds ? this.#heldSteps + 1 : 0
+    if (!held || this.holds) return
+    this.#recent = []
+    this.isFromStart = false
   }
 
   /** Updates the usual loss, its variance, and the limit above which a loss is a spike. */

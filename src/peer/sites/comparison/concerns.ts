@@ -13,10 +13,6 @@ const WORDS: Record<Concern, { reason: WarningReason; text: string }> = {
     reason: 'loss-spike',
     text: 'the training loss has spiked, and has not recovered. Check learning rates and data',
   },
-  data: {
-    reason: 'data-not-learned',
-    text: "the training loss stays high while the other sites' falls. Unless its task is harder, its data is wrong, which harms the common model: look for swapped columns or mixed-up labels with `murmur data`. `murmur remove` takes a site out of a run, and `murmur compare` shows whether joining paid",
-  },
   answers: {
     reason: 'served-badly',
     text: 'the common model answers with labels that this site never uses. Compare how the sites spell their labels',

@@ -12,7 +12,7 @@ import type { SitePlan } from '../site-plan.ts'
  * A site's data is missing from the model if the site was out for more than `share` of the run and at least `steps`
  * steps, and if that absence took more than `ofRest` of what was then left of the run.
  */
-const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }
+export const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }
 
 /**
  * The steps, and the share of the run, by which a loop may end early under all-reduce without counting as missing. A
@@ -26,6 +26,9 @@ const SKIPPED = { steps: 16, share: 0.25 }
  */
 const UNDER_WAY = 24
 
+/** Work that is passed on within these milliseconds is never overdue, however quick the steps of a tiny model are. */
+const PROMPT_MS = 1000
+
 /**
  * Whether a site was out so long, and so late in the run, that the model lacks its data.
  * @param from the share of the run at which the others began to train without the site
@@ -33,6 +36,9 @@ const UNDER_WAY = 24
  */
 export const isForgotten = (from: number, to: number): boolean =>
   to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
+
+/** Whether a site with this `Account.unmixed` has mostly trained on its own. */
+export const isHardlyAveraged = (unmixed = 0): boolean => unmixed > 1 / 2
 
 const workOf = (version: ModelVersion): number =>
   version.work ?? (version.done ?? version.position) * Object.keys(version.sites).length
@@ -45,6 +51,8 @@ interface TrackerComponents {
   step(): number
   /** Whether a site that is back has yet to get its work into this model. @default it has */
   isUnmixed?(peer: PeerId): boolean
+  /** Under `sparse`: the steps that this site's recent changes took to reach the shared model. */
+  lateSteps?(): number | undefined
 }
 
 /**
@@ -84,8 +92,13 @@ export class ModelVersionTracker {
    * For each site: the steps of this session at which it was present, and how many of their sums lacked its gradient.
    */
   readonly #sums = new Map<PeerId, { steps: number; lacking: number }>()
-  /** The sites that were absent for long in this session. A version lists only each site's latest gap. */
-  readonly #longAbsent = new WeakSet<Site>()
+  /** For each site: the length of all its gaps since this site last took a model. A version lists only the latest. */
+  readonly #missed = new Map<PeerId, number>()
+  /**
+   * What this site has contributed in this session: the share of the run at its latest step, the shares that it has
+   * skipped, and the steps that it has given up with a model, less those that another model has brought back.
+   */
+  readonly #own: { done: number; skipped: number; givenUp: number }
   /** The position in the run before which it is unknown who trained, as after a checkpoint without a version. */
   readonly #knownFrom: number
 
@@ -102,6 +115,7 @@ export class ModelVersionTracker {
       structuredClone(version?.sites) ??
       Object.fromEntries(guessed.map(({ peer, gap }) => [peer, { steps: step(), gap: gap as Gap | undefined }]))
     this.#work = version ? workOf(version) : 0
+    this.#own = { done: this.done, skipped: 0, givenUp: 0 }
     this.#knownFrom = version ? 0 : this.#position
     // This site stopped while it was still waiting for these sites, so they may be the ones that went on without it.
     for (const { peer, isExcused } of sites) if (!isExcused) this.setLeftBehind(peer, false)
@@ -124,24 +138,57 @@ export class ModelVersionTracker {
     return unshared > UNDER_WAY ? unshared : 0
   }
 
-  /** Whether this site was out of most others' reach for a good part of the run. */
-  get wasCutOff(): boolean {
-    const { self, roster } = this.#c
-    // A site that has not taken the others' model has only seen most of them go missing.
-    const others = roster.participants()
-    const missed = others.filter(site => this.#longAbsent.has(site))
-    return this.#isLongAbsence(this.#sites[self]?.gap) || 2 * missed.length > others.length
+  /** The share of the run for which this site's own steps are in the model, as far as this session knows. */
+  get ownShare(): number {
+    const { plan, step } = this.#c
+    const { done, skipped, givenUp } = this.#own
+    if (plan.pace.mode === 'free') return Math.min(1, 1 - givenUp / Math.max(1, step()))
+    const missed = skipped + Math.max(0, this.done - done) + givenUp / plan.stepsPerRun
+    return Math.min(1, Math.max(0, 1 - (missed / this.done || 0)))
+  }
+
+  /** The share of this session's steps that found much of the run unshared, although other sites were there. */
+  get unmixedShare(): number {
+    return this.#sharing.overdue / Math.max(1, this.#sharing.steps)
   }
 
   /** Whether exchanges were so slow or rare that this site mostly trained on its own. A deadline does not wait for them. */
   get hasHardlyAveraged(): boolean {
-    return 2 * this.#sharing.overdue > this.#sharing.steps
+    return isHardlyAveraged(this.unmixedShare)
   }
 
-  #isLongAbsence(gap: Gap | undefined): boolean {
-    const { plan } = this.#c
-    const length = plan.pace.mode === 'free' ? this.#position : (plan.steps ?? 1)
-    return gap?.reason === 'absent' && gap.to - gap.from > MISSED.share * length
+  /** Returns the shares of the run that the model was trained without each other site, where they are worth telling. */
+  missed(): { peer: PeerId; share: number; reason: Gap['reason'] }[] {
+    return Object.entries(this.#sites).flatMap(([peer, { gap }]) => {
+      // A site that has stopped is out at the very end, which `lackOf` judges.
+      if (!gap || gap.reason === 'stopped-early' || peer === this.#c.self) return []
+      const share = Math.min(1, Math.max(gap.to - gap.from, this.#missed.get(peer) ?? 0) / this.#position)
+      return share > MISSED.share && !this.#isBrief(gap)
+        ? { peer, share: Math.round(100 * share) / 100, reason: gap.reason }
+        : []
+    })
+  }
+
+  /**
+   * Whether a gap is too short to tell from the usual delays. Sites that train freely do not begin or end together, and
+   * the final mean holds the last steps of each.
+   */
+  #isBrief(gap: Gap): boolean {
+    const { plan, roster } = this.#c
+    // The leads that pacing allows add up from neighbour to neighbour, which explains a lag but not an absence.
+    const hops = gap.reason === 'absent' && roster.isLarge ? 1 : roster.hops
+    const isRagged = plan.pace.mode === 'free' && (gap.reason === 'late' || gap.reason === 'stopped-early')
+    return gap.steps < hops * MISSED.steps || (isRagged && gap.steps <= UNDER_WAY)
+  }
+
+  /** Whether this site's latest work is taking too long to reach the others. */
+  get #isOverdue(): boolean {
+    const { plan, lateSteps } = this.#c
+    const late = this.unshared ?? lateSteps?.() ?? 0
+    // A late update is still added whole, so it bears more delay than averaging does. Under a deadline, nobody waits for
+    // averaging to catch up.
+    const factor = this.unshared === undefined ? 2 : plan.pace.mode === 'deadline' ? 1 / 3 : 1
+    return late > factor * Math.max(UNCOUNTED, MISSED.share * plan.stepsPerRun) && late * plan.stepMs > PROMPT_MS
   }
 
   get #position(): number {
@@ -163,8 +210,11 @@ export class ModelVersionTracker {
     if (sum) this.#noteSum(self, sum)
     if (this.unshared !== undefined) this.unshared++
     this.#sharing.steps++
-    if ((this.unshared ?? 0) > Math.max(UNCOUNTED, MISSED.share * plan.stepsPerRun)) this.#sharing.overdue++
     const training = roster.withData.filter(site => roster.isPresent(site)).length + 1
+    if (training > 1 && this.#isOverdue) this.#sharing.overdue++
+    this.#own.skipped += Math.max(0, this.done - this.#own.done)
+    this.#own.done = done
+    this.#own.givenUp += 1 - own
     this.#work += training * (plan.pace.mode === 'free' ? 1 : Math.max(0, done - this.done))
     this.done = done
     const to = this.#position
@@ -183,7 +233,7 @@ export class ModelVersionTracker {
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
       entry.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
-      if (this.#isLongAbsence(entry.gap)) this.#longAbsent.add(site)
+      remember(this.#missed, site.peer, (this.#missed.get(site.peer) ?? 0) + to - from, MOST_AUTHORS)
     }
   }
 
@@ -224,6 +274,18 @@ export class ModelVersionTracker {
    * @param retainsOwn whether the site's own work has stayed in the model
    */
   adopt(version: ModelVersion, done: number, retainsOwn: boolean): void {
+    const [own, before] = [this.#own, { steps: this.#sites[this.#c.self]?.steps ?? 0, rollbacks: this.rollbacks }]
+    this.#adopt(version, done, retainsOwn)
+    this.#missed.clear()
+    if (this.rollbacks > before.rollbacks) Object.assign(own, { done, skipped: Math.min(own.skipped, done) })
+    else {
+      // A site that was ahead makes the steps again that it gives up.
+      Object.assign(own, { done, skipped: own.skipped + done - own.done })
+      own.givenUp += before.steps - (this.#sites[this.#c.self]?.steps ?? 0)
+    }
+  }
+
+  #adopt(version: ModelVersion, done: number, retainsOwn: boolean): void {
     const own = this.version
     this.newSteps = 0
     if (!retainsOwn) this.#sums.clear()
@@ -276,9 +338,7 @@ export class ModelVersionTracker {
   #gapOf(peer: PeerId): MissingReason | undefined {
     if (this.#c.roster.isLarge && !Object.hasOwn(this.#sites, peer)) return undefined
     const [{ gap }, end] = [this.#entry(peer), this.#position]
-    // The leads that pacing allows add up from neighbour to neighbour, which explains a lag but not an absence.
-    const hops = gap?.reason === 'absent' && this.#c.roster.isLarge ? 1 : this.#c.roster.hops
-    if (!gap || gap.steps < hops * MISSED.steps) return undefined
+    if (!gap || this.#isBrief(gap)) return undefined
     const hasSkipped = gap.reason === 'stopped-early' && gap.steps <= Math.min(SKIPPED.steps, SKIPPED.share * end)
     // A site with fewer steps begins its last one earlier, and that step stands for the rest of the run.
     const steps = this.#c.roster.get(peer)?.report?.plan.steps ?? Infinity

@@ -8,7 +8,7 @@ const EVERY_MS = 10_000
 
 /**
  * The least milliseconds between two records on average, however many peers there are. That makes 43,200 lines of some
- * 300 bytes a day, or 13 MB.
+ * 450 bytes a day, or 20 MB.
  */
 const SPACING_MS = 2000
 
@@ -62,9 +62,10 @@ export class StatusSamples {
     this.#latest.delete(peer)
     const finished = before?.finished || status.state === 'lingering'
     if (!leaves) this.#latest.set(peer, { heardAt: now, at, finished, recorded: status.state })
-    const { name, state, step, tokens, loss, staleness, tokensPerSecond, backend, shards } = status
+    const { name, state, step, tokens, loss, staleness, tokensPerSecond, backend, shards, account } = status
     this.#telemetry.record({
       ...{ type: 'status', peer, name, state, step, tokens, loss, staleness, tokensPerSecond, backend },
+      ...(account && { account }),
       ...(isWorthRecording(shards) && { shards }),
     })
   }

@@ -1,6 +1,8 @@
-import type { RunReport, SiteScores } from '../../../core/events/run-report.ts'
-import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
+import type { ReportedSite, RunReport, SiteScores } from '../../../core/events/run-report.ts'
+import { warn } from '../../../core/events/telemetry.ts'
 import { isClearlyHigher } from '../../../run/records/best-scores.ts'
+import { REASONS } from '../../../run/records/result-text.ts'
+import type { SwarmMemberComponents } from '../../member/swarm-member.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 
 /**
@@ -8,7 +10,12 @@ import type { RunProgress } from '../../progress/run-progress.ts'
  * it may suit most of them, or they may have been unable to agree on a better one.
  */
 export function warnIfWorse(
-  { telemetry, roster, pace, history }: Pick<RunProgress, 'roster' | 'pace' | 'history'> & { telemetry: Telemetry },
+  {
+    telemetry,
+    transport,
+    roster,
+    pace,
+  }: Pick<RunProgress, 'roster' | 'pace'> & Pick<SwarmMemberComponents, 'telemetry' | 'transport'>,
   { before, after, best, curve }: SiteScores,
   { bestModel, sites, shards }: RunReport,
 ): void {
@@ -19,15 +26,15 @@ export function warnIfWorse(
   const [first, last] = delivered ? [curve[0]?.[1], delivered.loss ?? undefined] : [before?.loss, after?.loss]
   if (delivered?.isStart || first === undefined || last === undefined || !isClearlyHigher(last, first)) return
   const improved = sites.filter(site => site.before && site.after && site.after.loss < site.before.loss)
-  const advice = adviceFor(history, 2 * improved.length > 1 + roster.withData.length)
+  const own = sites.find(({ id }) => id === transport.id)
+  const advice = adviceFor(own, 2 * improved.length > 1 + roster.withData.length)
   const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
   warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
 }
 
-function adviceFor({ wasCutOff, hasHardlyAveraged }: RunProgress['history'], hasImprovedAtMost: boolean): string {
-  if (wasCutOff) return 'This site was cut off from the others, and too little of the run was left to make up for that'
-  if (!hasImprovedAtMost) return "Check the learning rate, and every site's labels, data and weight"
-  return hasHardlyAveraged
-    ? 'It improved at most sites, but this one averaged too rarely for them to learn its data'
-    : "It improved at most sites, so check this site's labels and how its data is prepared"
+function adviceFor(own: ReportedSite | undefined, hasImprovedAtMost: boolean): string {
+  if (own?.missing) return `This site ${REASONS[own.missing]}, so the model lacks much of its work`
+  return hasImprovedAtMost
+    ? "It improved at most sites, so check this site's labels and how its data is prepared"
+    : "Check the learning rate, and every site's labels, data and weight"
 }

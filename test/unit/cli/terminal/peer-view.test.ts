@@ -19,6 +19,6 @@ for (const shape of ['peer', 'swarm'] as const)
       mock.timers.tick(1000)
     }
     view.stop()
-    const news = lines.filter(line => /warn|Loss not/i.test(line))
-    t.regex(news.join('\n'), /^.*warning: Look\nLoss not finite.*\nRunning; .* warned earlier$/)
+    const news = lines.filter(line => /warn|Loss not|Healthy/i.test(line))
+    t.regex(news.join('\n'), /^.*warning: Look\n(Healthy\n)?Loss not finite.*\nHealthy$/)
   })

@@ -12,14 +12,8 @@ function stateAfter(...events: TelemetryEvent[]) {
   return swarm.state()
 }
 
-test('the verdict names who sets the pace, and suggests a deadline', t => {
-  const { health, totals } = stateAfter({
-    ...progress,
-    mostlyWaits: true,
-    slowest: { ...laptop, done: 0.4, isAway: false },
-  })
-  t.regex(health.sentence, /^Healthy; laptop sets the pace.*--time/)
-  t.like(totals, { done: 0.5, millisecondsLeft: 9000 })
+test('the totals have the progress that a site records', t => {
+  t.like(stateAfter(progress).totals, { done: 0.5, millisecondsLeft: 9000 })
 })
 
 test('a run that lacks a site is not healthy, while it runs or afterwards', t => {
@@ -49,19 +43,17 @@ test('a run that mostly waits for its link is not healthy, and names the remedy'
     stepMs: 1000,
     wallMs: 10_000,
   } as const
-  const after = (networkMs: number, limitedBy?: string) =>
+  const after = (networkMs: number) =>
     stateAfter(
       ...Array.from({ length: 20 }, (_, i) => ({
         ...step,
         step: i + 1,
-        limitedBy,
-        waited: { networkMs, sitesMs: 9000 - networkMs },
+        waited: { networkMs, sitesMs: networkMs / 8 },
       })),
     )
   const { health, totals } = after(8000)
   t.is(health.level, 'warning')
   t.regex(health.sentence, /^The network limits .*algorithm=sparse/)
   t.like(totals, { trainingShare: 0.1, waitingShares: { network: 0.8, sites: 0.1 } })
-  t.regex(after(8000, 'b').health.sentence, /^b's link limits .*algorithm=sparse/)
   t.is(after(3000).health.level, 'healthy')
 })

@@ -135,18 +135,13 @@ test('a pipeline shows busy shares and link rates in place of exchanges', t => {
   t.notRegex(text, /^(exchanges|staleness|consensus)/m)
 })
 
-test('a swarm with a peer that has warned is not called healthy', t => {
+test("a peer's warning takes the headline for a minute", t => {
   const after = (reason: string, seconds: number): string =>
     imageRun([{ type: 'warning', reason, message: 'Look', by: SITES[1], time: atSecond(40 - seconds) }]).view.state()
       .health.sentence
   t.deepEqual(
     [imageRun().view.state().health.sentence, after('relayed', 10), after('relayed', 70), after('form', 70)],
-    [
-      'Healthy',
-      'Warning from peer-b since {since}',
-      'Running; peer-b warned earlier',
-      'Warning from peer-b since {since}',
-    ],
+    ['Healthy', 'Warning from peer-b since {since}', 'Healthy', 'Warning from peer-b since {since}'],
   )
 })
 

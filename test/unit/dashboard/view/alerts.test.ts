@@ -94,7 +94,7 @@ test('a loss that falls raises nothing, one that stands still or is not finite d
   t.deepEqual(standing(losses(20, i => (i < 19 ? 2 : Number.NaN))), ['loss-diverged'])
 })
 
-test('failing, slow and stale exchanges and a growing consensus distance raise alerts', t => {
+test('failing, slow and stale exchanges raise alerts, but a growing distance does not', t => {
   const fine = { ms: 10, staleness: 2, distance: 0.01 }
   t.deepEqual(standing(exchanges(64, () => fine)), [])
   t.deepEqual(standing(exchanges(64, i => ({ ...fine, outcome: i % 5 === 0 ? 'busy' : 'ok' }))), [
@@ -102,7 +102,7 @@ test('failing, slow and stale exchanges and a growing consensus distance raise a
   ])
   t.deepEqual(standing(exchanges(64, () => ({ ...fine, ms: 60_000 }))), ['round-trip-slow'])
   t.deepEqual(standing(exchanges(64, () => ({ ...fine, staleness: 101 }))), ['staleness-high'])
-  t.deepEqual(standing(exchanges(64, i => ({ ...fine, distance: 0.01 * 1.05 ** i }))), ['consensus-distance-growing'])
+  t.deepEqual(standing(exchanges(64, i => ({ ...fine, distance: 0.01 * 1.05 ** i }))), [])
   t.deepEqual(standing(exchanges(8, () => ({ ms: 60_000, outcome: 'busy' }))), [])
 })
 

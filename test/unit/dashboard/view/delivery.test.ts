@@ -59,7 +59,7 @@ test('terminal, page and metrics show the share, the density and the limit', asy
   const view = viewAfter(of('a'), of('b'))
   const state = view.state()
   const row = peerTable(state, 80).at(-1)!
-  t.regex(row.map(({ text }) => text).join(''), /31 steps +0.04% +lab-a's link/)
+  t.regex(row.map(({ text }) => text).join(''), /31 steps +0.04%/)
   const summary = summarize(undefined, { ...of('a'), by: 'a', time: 1000 })
   const lines = renderPeer(summary, state, { columns: 80, rows: 24, paint: text => text })
   t.regex(lines.join('\n'), /12% delivered.*density 0.04%.*limited by lab-a's link/)

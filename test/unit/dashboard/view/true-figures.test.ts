@@ -45,19 +45,18 @@ test('a peer that resumes a run has its own step, and no alert about the exchang
   const { now, write, view } = watched()
   for (let step = 1; step <= 100; step++) {
     now.second = step
-    write('a', stepEvent({ step }), exchangeEvent({ partner: 'b', distance: step ** 3 }))
+    write('a', stepEvent({ step }), exchangeEvent({ partner: 'b', outcome: 'broken' }))
     write('b', stepEvent({ step: 2 * step }))
   }
   const kinds = () => view.state().alerts.map(({ kind }) => kind)
-  t.true(kinds().includes('consensus-distance-growing'))
+  t.true(kinds().includes('exchange-success-low'))
   write('b', state('stopped'))
-  t.false(kinds().includes('consensus-distance-growing'), 'one peer cannot drift')
   write('a', state('stopped'))
   now.second += 720
   write('a', state('starting'), state('training'), stepEvent({ step: 101 }))
   t.is(view.state().totals.step, 101)
   write('b', state('starting'), state('training'))
-  t.false(kinds().includes('consensus-distance-growing'))
+  t.false(kinds().includes('exchange-success-low'))
 })
 
 test('a view by invitation calls its exchanges a sample, and shows a restart as an event and not as speed', t => {

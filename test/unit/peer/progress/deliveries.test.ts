@@ -50,7 +50,7 @@ function site(delivered: number) {
       delivered = share
     },
     recorded: () => events.flatMap(event => (event.type === 'delivery' ? event.delivery.delivered : [])),
-    warnings: () => events.flatMap(event => (event.type === 'warning' ? event.message : [])),
+    isLow: () => deliveries.own?.isLow,
     train(steps: number) {
       for (let i = 0; i < steps; i++, now += 1000) deliveries.onStep()
     },
@@ -65,50 +65,29 @@ function site(delivered: number) {
   }
 }
 
-test('a starved run warns once after 100 steps, in one line for all sites', t => {
+test('delivery is low only after 100 steps, which begin anew after a rollback', t => {
   const a = site(0.2)
-  a.train(105)
-  a.hear('c', {})
-  a.train(200)
-  t.deepEqual(
-    a.warnings().map(line => /: (.*) Use larger batches/.exec(line)?.[1]),
-    ["12% from lab-c, 20% from a. Updates are limited by lab-b's link."],
-  )
-})
-
-test('one slow link is named, however much of each change arrives in the end', t => {
-  const warnings = (b: object, c: object) => {
-    const a = site(0.99)
-    a.hear('b', { delivered: 0.99, isLow: false, ...b })
-    a.hear('c', { delivered: 0.99, isLow: false, ...c })
-    a.train(200)
-    return a.warnings().join()
-  }
-  t.regex(warnings({}, {}), /^lab-b's link is much slower than the others, and limits all/)
-  const sparser = { limitedBy: 'c', density: 0.00005 }
-  t.regex(warnings({}, { ...sparser, lateSteps: 90 }), /^lab-c's link .* 90 steps late, against 30/)
-  t.regex(warnings({}, { limitedBy: 'c', takesMerged: true }), /^lab-c's link is much slower/)
-  t.is(warnings({}, { ...sparser, lateSteps: 60 }), '', 'equal links also have sparse moments')
-  t.is(warnings({}, { limitedBy: 'c' }), '', 'only one of the others names b')
-})
-
-test('the lag after a rollback is no cause for a warning', t => {
-  const a = site(0.9)
-  for (const share of [0.9, 0.9, 0.9, Number.NaN, 0.2]) {
+  const lows = [0.2, 0.2, 0.2, Number.NaN, 0.2].map(share => {
     a.deliver(share)
     a.train(40)
-  }
-  t.deepEqual(a.warnings(), [])
+    return a.isLow()
+  })
+  t.deepEqual(lows, [false, false, true, true, false])
 })
 
 test('less than half is too little only at the end', t => {
-  const counts = [0.25, 0.499, 0.5, Number.NaN].map(delivered => {
+  const lows = [0.25, 0.499, 0.5].map(delivered => {
     const a = site(delivered)
     a.train(200)
+    const meanwhile = a.isLow()
     a.end()
-    return a.warnings().length
+    return [meanwhile, a.isLow()]
   })
-  t.deepEqual(counts, [1, 1, 0, 0])
+  t.deepEqual(lows, [
+    [false, true],
+    [false, true],
+    [false, false],
+  ])
 })
 
 test('every ten seconds a site renews its figures, and asks one that it has not heard', t => {
@@ -153,7 +132,7 @@ test('an observer asks sites that keep stepping', async t => {
   t.deepEqual(heard, told)
 })
 
-test.serial('all sites warn of one that delivered little, and report it', async t => {
+test.serial('a site that delivered little is missing, and all report why', async t => {
   const { text } = await runFolder(t)
   const run = tinySpecification(text, { steps: 20, averaging: { algorithm: 'sparse' }, sites: { pace: 'together' } })
   const delivering =
@@ -165,15 +144,15 @@ test.serial('all sites warn of one that delivered little, and report it', async 
     }
   const swarm = new SwarmInProcess(t, run)
   const a = await swarm.add('a', { quorum: 2, averager: delivering(starved) })
-  const averager = delivering({ ...starved, delivered: 0.9, limitedBy: '<b>' })
+  const averager = delivering({ ...starved, delivered: 0.9 })
   const b = await swarm.add('b', { quorum: 2, name: 'lab-b', introducer: 'a', dials: ['a'], averager })
   await Promise.all([a.ended, b.ended])
   for (const peer of [a, b]) {
-    const warnings = peer.all('warning').filter(({ reason }) => reason === 'change-undelivered')
-    t.regex(warnings.map(({ message }) => message).join('\n'), /^.*12% from a\. .*lab-b's link.*$/)
+    t.like(peer.all('result')[0]!.missing, [{ peer: 'a', reason: 'not-averaged' }])
     const report = reportSchema.parse(peer.all('report')[0])
-    t.regex(reportText(report), /30 steps +0.043% +lab-b's link\n.*30 steps.*\nLittle of/)
-    t.regex(reportPage(report, undefined), /&lt;b&gt;/)
+    t.regex(reportText(report), /12% .*30 steps +0.043%\n.*30 steps.*\nLittle of.*12% from a\. .*lab-b's link/)
+    const named = { ...report, sites: report.sites.map(row => ({ ...row, delivery: { ...told, limitedBy: '<b>' } })) }
+    t.regex(reportPage(named, undefined), /&lt;b&gt;/)
     const restarted = { ...report, sites: report.sites.map(({ delivery: _, ...row }) => row) }
     t.deepEqual(mergeReports(report, restarted, 'a').sites[0]!.delivery, told)
   }

@@ -55,3 +55,40 @@ test("a loop's spike needs a later validation that has lost half of a real fall"
   t.false(confirms(2, 2.3, 2.2, 8, 3), 'a curriculum')
   t.false(confirms(0), 'no validation')
 })
+
+test('a loss that quadruples in the first steps is a spike until it is back at its start', t => {
+  t.deepEqual(
+    turns(step => [6.5, 15, 26.9][step] ?? (step < 100 ? 9 : 5)),
+    [2, 104],
+  )
+  t.deepEqual(
+    turns(step => (step === 5 ? 50 : falling(step))),
+    [],
+    'one bad batch',
+  )
+  t.deepEqual(
+    turns(step => (step === 0 ? 0.05 : 0.5)),
+    [],
+    'a loss near zero',
+  )
+})
+
+test('a spike that passes within twelve steps has not lasted', t => {
+  const lasts = (steps: number): boolean => {
+    const spike = new LossSpike()
+    return [...Array(200).keys()].some(step => {
+      spike.add(falling(step) + (step >= 100 && step < 100 + steps ? 2 : 0))
+      return spike.hasLasted
+    })
+  }
+  t.deepEqual([lasts(12), lasts(30)], [false, true])
+})
+
+test("a loss that rises when another site's data returns is no spike", t => {
+  const spike = new LossSpike()
+  for (let step = 0; step < 300; step++) {
+    if (step === 100) spike.forgetUsual()
+    spike.add(step < 100 ? falling(step) : falling(step - 100))
+    t.false(spike.holds)
+  }
+})

@@ -1,0 +1,109 @@
+// How much of each site's work the final model holds, and whether that is too little. All holders of the model call these
+// pure functions on the same statements.
+import type { Account, HeldOut } from '../../core/events/account.ts'
+import type { MissingReason } from '../../core/events/run-report.ts'
+import { lowerMedian } from '../../core/math/median.ts'
+import { hasGainedLittle, isServedWorse, WHOLE } from '../../core/mesh/held-out.ts'
+import { SIMILAR_SPEED } from '../../core/mesh/hold-up.ts'
+import type { PeerId } from '../../network/transport.ts'
+import { isHardlyAveraged, MISSED } from '../sites/versions/model-version-tracker.ts'
+import type { Lack } from './verdict.ts'
+
+/** A site is missing below this share of its work: whatever its scores say, or if it has none that could clear it. */
+const LEAST_WORK = { always: 0.5, unscored: 0.75 }
+
+/** A share of the run for which a site's work did not reach the model. */
+export interface Missed {
+  peer: PeerId
+  share: number
+  reason: MissingReason
+}
+
+/** What a holder of the final model says about itself, and about the sites that it trained without. */
+export interface Statement {
+  account?: Account | undefined
+  missed?: readonly Missed[] | undefined
+}
+
+export interface WorkFacts {
+  statements: ReadonlyMap<PeerId, Statement>
+  /** Whether updates are added to a shared model, so that those which arrive late count like any other. */
+  isReplicated: boolean
+  /** Whether gradients are summed, which learns a site's data soon after it has come back. */
+  sharesSteps: boolean
+}
+
+const said = ({ statements }: WorkFacts, by: PeerId, about: PeerId): Missed | undefined =>
+  statements.get(by)?.missed?.find(({ peer }) => peer === about)
+
+const othersOf = (peer: PeerId, { statements }: WorkFacts): HeldOut[] =>
+  [...statements].flatMap(([other, { account }]) => (other !== peer && account?.heldOut) || [])
+
+/** Whether what a site trained while it was out of reach counts, which it does unless its held-out loss belies that. */
+function countsLateWork(peer: PeerId, facts: WorkFacts): boolean {
+  const account = facts.statements.get(peer)?.account
+  if (!facts.isReplicated || !account) return false
+  return !account.heldOut || !hasGainedLittle(account.heldOut, othersOf(peer, facts))
+}
+
+/**
+ * Returns what a site has missed. A site that was cut off takes all others for absent, so the median of the holders'
+ * figures counts.
+ */
+function missedBy(peer: PeerId, facts: WorkFacts): Missed | undefined {
+  const votes = [...facts.statements.keys()].sort().map(by => ({ by, ...said(facts, by, peer) }))
+  const { by, share = 0, reason } = votes.sort((a, b) => (a.share ?? 0) - (b.share ?? 0))[votes.length >> 1] ?? {}
+  if (!by || !reason) return undefined
+  const isMutual = by !== peer && reason === 'absent' && said(facts, peer, by)?.reason === 'absent'
+  // Only the site knows whether it trained on meanwhile, and whether it kept that work.
+  const own = countsLateWork(peer, facts) ? (said(facts, peer, peer)?.share ?? 0) : 1
+  return { peer, share: Math.min(share, own), reason: isMutual ? 'apart' : reason }
+}
+
+/** Returns the holders' accounts, with the share of each one's work that all of them have seen arrive. */
+export function closedAccounts(facts: WorkFacts): Map<PeerId, Account> {
+  const closed = new Map<PeerId, Account>()
+  for (const [peer, { account }] of facts.statements) {
+    const seen = Math.round(100 * (1 - (missedBy(peer, facts)?.share ?? 0))) / 100
+    if (account) closed.set(peer, { ...account, work: Math.min(account.work, seen) })
+  }
+  return closed
+}
+
+/** Whether a site that the others missed has trained on, and all of that work has reached the model since. */
+export function hasCaughtUp({ peer, reason }: Lack, facts: WorkFacts): boolean {
+  const hasTrainedOn = (said(facts, peer, peer)?.share ?? 0) <= MISSED.share
+  return ['absent', 'apart'].includes(reason) && hasTrainedOn && countsLateWork(peer, facts)
+}
+
+/**
+ * Returns the sites of whose work too little is in the model. How much is enough depends on the data, so where only a
+ * part is lacking, the held-out scores decide. They never name a site whose work is whole.
+ */
+export function lackingWork(facts: WorkFacts): Lack[] {
+  const { statements, sharesSteps, isReplicated } = facts
+  const accounts = [...statements.values()].flatMap(({ account }) => account ?? [])
+  const usual = {
+    unmixed: lowerMedian(accounts.map(({ unmixed = 0 }) => unmixed)),
+    speed: lowerMedian(accounts.map(({ speed }) => speed)),
+  }
+  const subjects = [...statements].flatMap(([by, { missed = [] }]) => [by, ...missed.map(({ peer }) => peer)])
+  return [...new Set(subjects)].sort().flatMap((peer): Lack | [] => {
+    const { share = 0, reason = 'not-averaged' } = missedBy(peer, facts) ?? {}
+    const { heldOut, speed = 0, unmixed: late = 0 } = statements.get(peer)?.account ?? {}
+    // A fast site makes many steps between two of its partners', and its weight allows for that.
+    const unmixed = SIMILAR_SPEED * speed > usual.speed && usual.unmixed <= 1 - WHOLE ? 0 : late
+    // A site that joins late has lost no work, and the model has the rest of the run to learn its data.
+    const least = reason === 'late' ? 0 : LEAST_WORK[heldOut || sharesSteps ? 'always' : 'unscored']
+    if (1 - share < least) return { peer, reason }
+    // Sites that averaged often have outvoted one that hardly did, which its loss on the classes that they share may hide.
+    if (!isReplicated && isHardlyAveraged(unmixed) && unmixed > 2 * usual.unmixed)
+      return { peer, reason: 'not-averaged' }
+    if (!heldOut || sharesSteps || 1 - share - unmixed >= WHOLE) return []
+    // The others' losses may have suffered too, so one that ends above the starting model's counts as well.
+    const isUntaught = 1 - share < WHOLE && heldOut.loss > (heldOut.first ?? Infinity)
+    return isUntaught || isServedWorse(heldOut, othersOf(peer, facts))
+      ? { peer, reason: unmixed > share ? 'not-averaged' : reason }
+      : []
+  })
+}

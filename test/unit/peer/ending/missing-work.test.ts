@@ -1,0 +1,58 @@
+import test from 'ava'
+import type { MissingReason } from '../../../../src/core/events/run-report.ts'
+import { closedAccounts, hasCaughtUp, lackingWork, type WorkFacts } from '../../../../src/peer/ending/missing-work.ts'
+
+interface Case extends Partial<Omit<WorkFacts, 'statements'>> {
+  /** The share of the run that the others trained without site d, and that d itself has lost. */
+  missed?: number
+  lost?: number
+  reason?: MissingReason
+  unmixed?: number
+  speed?: number
+  /** The final loss of d, which began at 2.4; the others end at 0.4. */
+  loss?: number
+}
+
+function factsOf({ missed = 0, lost = 0, reason = 'absent', unmixed, speed = 1, loss, ...run }: Case): WorkFacts {
+  const accountAt = (final: number | undefined) => ({
+    ...{ seconds: 60, computing: 1, sites: 0, network: 0, speed: 1, work: 1 },
+    heldOut: final ? { step: 100, loss: final, first: 2.4, lowest: final } : undefined,
+  })
+  const out = (peers: string, share: number) => (share > 0 ? [...peers].map(peer => ({ peer, share, reason })) : [])
+  const others = [...'abc'].map(peer => [peer, { account: accountAt(0.4), missed: out('d', missed) }] as const)
+  const seen = [...out('d', lost), ...(reason === 'absent' ? out('abc', missed) : [])]
+  const own = { account: { ...accountAt(loss), unmixed, speed }, missed: seen }
+  return { isReplicated: false, sharesSteps: false, ...run, statements: new Map([...others, ['d', own]]) }
+}
+
+const CASES: [title: string, facts: Case, reason: MissingReason | undefined][] = [
+  ['that is whole, however high its loss', { loss: 2.3 }, undefined],
+  ['that lacks over half of its work, however low its loss', { missed: 0.55, loss: 0.3 }, 'apart'],
+  ['that lacks some work, and is served worse', { missed: 0.2, loss: 1 }, 'apart'],
+  ['that lacks some work, and is served as well', { missed: 0.4, loss: 0.5 }, undefined],
+  ['that lacks much work, and has no scores', { missed: 0.4 }, 'apart'],
+  ['that came late, and has no scores', { missed: 0.55, reason: 'late' }, undefined],
+  ['that came late, and is served worse', { missed: 0.3, reason: 'late', loss: 1 }, 'late'],
+  ['that came late to summed gradients', { missed: 0.3, reason: 'late', loss: 1, sharesSteps: true }, undefined],
+  ['that averaged rarely, and is served worse', { unmixed: 0.5, loss: 1 }, 'not-averaged'],
+  ['that alone hardly averaged, however low its loss', { unmixed: 0.9, loss: 0.4 }, 'not-averaged'],
+  ['that only outpaced its partners', { unmixed: 0.9, loss: 1, speed: 20 }, undefined],
+  ['whose backlog has arrived', { missed: 0.6, loss: 1, isReplicated: true }, undefined],
+  ['whose backlog has taught nothing', { missed: 0.6, loss: 2.3, isReplicated: true }, 'apart'],
+  ['that has given its backlog up', { missed: 0.6, lost: 0.6, loss: 0.3, isReplicated: true }, 'apart'],
+]
+
+for (const [title, facts, reason] of CASES)
+  test(`a site ${title} is ${reason ?? 'in the model'}`, t => {
+    t.deepEqual(lackingWork(factsOf(facts)), reason ? [{ peer: 'd', reason }] : [])
+  })
+
+test('only work that was made and kept can make up for an absence', t => {
+  const clears = (facts: Case) => hasCaughtUp({ peer: 'd', reason: 'apart' }, factsOf({ missed: 0.6, ...facts }))
+  t.deepEqual([{ isReplicated: true }, { isReplicated: true, lost: 0.1 }, {}].map(clears), [true, false, false])
+})
+
+test('the accounts end with the work that most sites have seen arrive', t => {
+  const works = Array.from(closedAccounts(factsOf({ missed: 0.3 })).values(), ({ work }) => work)
+  t.deepEqual(works, [1, 1, 1, 0.7])
+})
