@@ -105,16 +105,16 @@ test.serial('`sites.tolerance` allows an intended difference', async t => {
   t.deepEqual((await trainLoops(sites, { 'sites.tolerance': 50 })).all('c', 'warning'), [])
 })
 
-test.serial('a site whose tolerated rate is too low to teach its classes is told so, and stays in', async t => {
-  const run = await trainLoops({ a: {}, b: {}, c: { rate: 0.05 } }, { 'sites.tolerance': 50 })
-  t.log(run.accuracy(['c']), run.accuracy(['a', 'b']))
-  t.true(run.accuracy(['c']) < run.accuracy(['a', 'b']) - 0.3)
-  t.deepEqual(
-    run.all('c', 'warning').map(({ reason }) => reason),
-    ['data-not-learned'],
-  )
-  t.deepEqual(run.result('a').missing, [])
-})
+test.serial(
+  'a site whose tolerated rate is too low to teach its classes stays in, and its data is not blamed',
+  async t => {
+    const run = await trainLoops({ a: {}, b: {}, c: { rate: 0.05 } }, { 'sites.tolerance': 50 })
+    t.log(run.accuracy(['c']), run.accuracy(['a', 'b']))
+    t.true(run.accuracy(['c']) < run.accuracy(['a', 'b']) - 0.3)
+    t.deepEqual(run.said('c', 'data-not-learned'), [], 'its validation loss falls, if slowly')
+    t.deepEqual(run.result('a').missing, [])
+  },
+)
 
 test.serial('a secure run compares learning rates alone, and leaves nobody out', async t => {
   const secure = { 'averaging.algorithm': 'all-reduce', 'averaging.secure': true }
