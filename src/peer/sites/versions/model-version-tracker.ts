@@ -92,8 +92,8 @@ export class ModelVersionTracker {
    * For each site: the steps of this session at which it was present, and how many of their sums lacked its gradient.
    */
   readonly #sums = new Map<PeerId, { steps: number; lacking: number }>()
-  /** For each site: the length of all its gaps since this site last took a model. A version lists only the latest. */
-  readonly #missed = new Map<PeerId, number>()
+  /** For each site: all its gaps since this site last took a model, laid end to end. A version lists only the latest. */
+  readonly #missed = new Map<PeerId, Gap>()
   /**
    * What this site has contributed in this session: the share of the run at its latest step, the shares that it has
    * skipped, and the steps that it has given up with a model, less those that another model has brought back.
@@ -159,10 +159,13 @@ export class ModelVersionTracker {
 
   /** Returns the shares of the run that the model was trained without each other site, where they are worth telling. */
   missed(): { peer: PeerId; share: number; reason: Gap['reason'] }[] {
-    return Object.entries(this.#sites).flatMap(([peer, { gap }]) => {
+    const lengthOf = (gap: Gap | undefined): number => (gap ? gap.to - gap.from : 0)
+    return Object.entries(this.#sites).flatMap(([peer, { gap: latest }]) => {
+      const all = this.#missed.get(peer)
       // A site that has stopped is out at the very end, which `lackOf` judges.
-      if (!gap || gap.reason === 'stopped-early' || peer === this.#c.self) return []
-      const share = Math.min(1, Math.max(gap.to - gap.from, this.#missed.get(peer) ?? 0) / this.#position)
+      const gap = latest?.reason !== 'stopped-early' && lengthOf(latest) > lengthOf(all) ? latest : all
+      if (!gap || peer === this.#c.self) return []
+      const share = Math.min(1, lengthOf(gap) / this.#position)
       return share > MISSED.share && !this.#isBrief(gap)
         ? { peer, share: Math.round(100 * share) / 100, reason: gap.reason }
         : []
@@ -233,7 +236,9 @@ export class ModelVersionTracker {
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
       entry.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
-      remember(this.#missed, site.peer, (this.#missed.get(site.peer) ?? 0) + to - from, MOST_AUTHORS)
+      if (reason === 'stopped-early') continue
+      const all = this.#missed.get(site.peer) ?? { from: 0, to: 0, steps: 0, reason }
+      remember(this.#missed, site.peer, { ...all, to: all.to + to - from, steps: all.steps + 1 }, MOST_AUTHORS)
     }
   }
 
