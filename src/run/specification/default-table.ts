@@ -94,7 +94,7 @@ function lagsWithMomentum(run: RunSpecification): boolean {
   const { lora, siteExperts, stages, sgd } = runFeatures(run)
   const { averaging, optimizer, time } = run
   const isPaced = averaging.algorithm === 'sparse' && averaging.every === 'auto' && time === undefined
-  return isPaced && lora && !siteExperts && !stages && !sgd && optimizer.learningRate <= ADAPTER_RATE
+  return isPaced && lora === true && !siteExperts && !stages && !sgd && optimizer.learningRate <= ADAPTER_RATE
 }
 
 /** Returns a rule that gives these algorithms their paper's setting, so that a paper's name means that paper. */
