@@ -68,6 +68,8 @@ export interface PeerState {
   presence: Presence
   /** The peer counts as left only because the peers that saw it have ended. It may still be training. */
   isOutOfSight?: true
+  /** The peer reached the run's end, which early stopping, a deadline or the organizer may have set. */
+  hasFinished?: true
   /** The time of the peer's latest event or heartbeat, or of the latest report by a partner. */
   lastSeenAt: number
   /** When the peer left, or when it was last seen before it was lost; null while it is live. */

@@ -2,6 +2,7 @@ import type { Alert } from '../api/alert.ts'
 import type { Health } from '../api/health.ts'
 import type { PeerState } from '../api/state.ts'
 import { healthOf } from '../view/health.ts'
+import { leftAtEnd } from './figures.ts'
 import type { PeerStatus } from './graph/picture.ts'
 import { momentOf, type SwarmModel } from './swarm-model.ts'
 
@@ -36,7 +37,7 @@ export function attentionOf(model: SwarmModel, isAcknowledged: (alert: string) =
     statusOf(peer) {
       const presence = presenceOf(peer)
       if (presence === 'live') return levels.get(peer.id) ?? 'live'
-      return peer.presence === 'left' && peer.step >= finalStep ? 'finished' : presence
+      return peer.presence === 'left' && leftAtEnd(peer, finalStep) ? 'finished' : presence
     },
   }
 }

@@ -126,10 +126,14 @@ export function knownStepOf({ known, isOutOfSight, step }: PeerState): number | 
   return step === 0 && (known === 'partners' || isOutOfSight) ? null : step
 }
 
+/** Whether a peer that counts as left went at the run's end. */
+export const leftAtEnd = ({ step, hasFinished }: Pick<PeerState, 'step' | 'hasFinished'>, finalStep: number): boolean =>
+  hasFinished ?? step >= finalStep
+
 /** Returns the word for the state of a peer that counts as left. */
-export function departureWord({ step, isOutOfSight }: PeerState, finalStep: number): string {
-  if (step >= finalStep) return 'finished'
-  return isOutOfSight ? 'unknown' : 'left'
+export function departureWord(peer: PeerState, finalStep: number): string {
+  if (leftAtEnd(peer, finalStep)) return 'finished'
+  return peer.isOutOfSight ? 'unknown' : 'left'
 }
 
 /** Names a metric for people. @param ofTokens whether `accuracy` counts single tokens, and not answers or images */

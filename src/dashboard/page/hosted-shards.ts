@@ -1,4 +1,5 @@
 import type { PeerState } from '../api/state.ts'
+import { leftAtEnd } from './figures.ts'
 import { apart, splitShardOf } from './graph/marks.ts'
 import { momentOf, type SwarmModel } from './swarm-model.ts'
 
@@ -34,9 +35,9 @@ export function hostedShards(model: SwarmModel): HostedShard[] {
   if (seen.length === 0) return []
   const { finalStep } = momentOf(model)
   const goesOn = peers.some(({ presence, state }) => presence === 'live' && state === 'training')
-  const present = peers.filter(({ presence, state, step, updates }) =>
+  const present = peers.filter(({ presence, state, step, hasFinished, updates }) =>
     presence === 'left'
-      ? !goesOn || (step >= finalStep && updates === undefined)
+      ? !goesOn || (leftAtEnd({ step, hasFinished }, finalStep) && updates === undefined)
       : presence === 'live' && state !== 'paused',
   )
   // Sampled heartbeats leave out a long list of shards.

@@ -124,7 +124,8 @@ function ended(
   const steps = Math.max(...left.map(({ step }) => step))
   const share = totalTokens ? states.reduce((sum, { tokens }) => sum + tokens, 0) / totalTokens : 1
   const done = Math.max(-1, ...left.map(({ sites }) => sites?.done ?? -1))
-  const finished = done >= 0 ? done >= 1 : steps >= (totalSteps ?? 0) && share >= 1
+  const isAtLength = done >= 0 ? done >= 1 : steps >= (totalSteps ?? 0) && share >= 1
+  const finished = isAtLength || left.some(({ hasFinished }) => hasFinished)
   const missing =
     done >= 0 && !totalSteps
       ? `${Math.floor(100 * done)}% of the run`

@@ -53,6 +53,7 @@ export function peerState(
     known: summary ? 'events' : status ? 'status' : 'partners',
     presence,
     ...(isOutOfSight && { isOutOfSight }),
+    ...(presence === 'left' && hasResult(swarm, record) && { hasFinished: true }),
     lastSeenAt: lastSeenAt(record),
     missingSince: since,
     state: summary?.state ?? status?.state ?? 'unknown',
@@ -235,4 +236,10 @@ export function peerDetail(swarm: Swarm, id: string, at: number, context: ViewCo
     warnings: summary?.warnings.reasons ?? {},
     addresses: heartbeat?.status.addresses ?? [],
   }
+}
+
+/** Whether a peer has the run's result. One that recorded elsewhere has it if it shares the model of one that recorded here. */
+function hasResult({ peers }: Swarm, { id, summary }: PeerRecord): boolean {
+  if (summary) return summary.result !== undefined
+  return peers.values().some(other => other.summary?.result?.sharedWith.some(({ peer }) => peer === id))
 }

@@ -1,6 +1,7 @@
 import test from 'ava'
 import type { Recorded } from '../../../../src/core/events/telemetry.ts'
 import type { Health } from '../../../../src/dashboard/api/health.ts'
+import { departureWord } from '../../../../src/dashboard/page/figures.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { alertHistory, swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
@@ -59,6 +60,23 @@ test('one verdict: waiting, healthy, who is lost and since when, finished, stopp
     level: 'finished',
     sentence: 'Finished: 2 peers, 40 steps; anna lost at {since}',
   })
+})
+
+test('peers that ended with a result before the last step have finished, also those that recorded elsewhere', t => {
+  const stamp = { by: 'anna', time: BEGIN + 10_000 }
+  const sites = { sharedWith: [{ peer: 'ben', name: 'ben' }], notSharedWith: [], missing: [] }
+  const source = sourceOf([
+    ...recorded(10, () => false).filter(({ by }) => by === 'anna'),
+    ...['ben', 'carl'].map((peer): Recorded => ({ type: 'membership', change: 'left', peer, live: 1, ...stamp })),
+    { type: 'result', model: '', finalMean: true, remedy: null, ...sites, ...stamp },
+    stopped('anna', 10),
+  ])
+  const { peers, health } = swarmState(source.timeline.head, BEGIN + 11_000, viewContext(source))
+  t.deepEqual(
+    peers.map(peer => departureWord(peer, 40)),
+    ['finished', 'finished', 'left'],
+  )
+  t.is(health.level, 'finished')
 })
 
 test('a run with a budget of tokens has finished once they are spent', t => {
