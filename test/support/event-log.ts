@@ -37,7 +37,7 @@ export class RecordedPeer {
   }
 
   evaluation(): this {
-    return this.add({ type: 'evaluation', step: this.#step, loss: 3, tokens: 128 })
+    return this.add({ type: 'evaluation', step: this.#step, loss: 3, metrics: {}, tokens: 128 })
   }
 
   exchange(changes: Pick<ExchangeEvent, 'id' | 'partner' | 'ms'> & Partial<ExchangeEvent>): this {

@@ -50,7 +50,7 @@ export function swarmEvents(seed: string, init: { peers: number; steps: number }
         put(partner, time, { ...shared, ...sizes, role: 'responder', partner: by, staleness: 0 })
       }
       if (step % 11 === 0) put(by, time, { type: 'warning', reason: 'odd', message: `odd ${step}` })
-      if (step % 17 === 0) put(by, time, { type: 'evaluation', step, loss, tokens: 64 * step })
+      if (step % 17 === 0) put(by, time, { type: 'evaluation', step, loss, metrics: {}, tokens: 64 * step })
     }
   }
   put(ids[0]!, time + 1, { type: 'state', state: 'stopped' })

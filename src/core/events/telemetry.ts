@@ -52,8 +52,8 @@ export interface TransferEvent {
   partner: string
   /** The address from which the partner connected. An observer's id says nothing, since it is new each time. */
   address: string
-  /** The name of the protocol that carried the transfer; absent from records that an older version wrote. */
-  protocol?: string | undefined
+  /** The name of the protocol that carried the transfer. */
+  protocol: string
   /** What was sent. `base` stands for a piece of the run's base model or teacher. */
   content: 'parameters' | 'samples' | 'expert' | 'optimizer' | 'base'
   bytes: number
@@ -337,8 +337,8 @@ export interface EvaluationEvent {
   step: number
   /** Mean validation loss, nats per token. */
   loss: number
-  /** The model's metrics by name, means too; absent from records that an older version wrote. */
-  metrics?: Readonly<Record<string, number>>
+  /** The model's metrics by name, means too. */
+  metrics: Readonly<Record<string, number>>
   tokens: number
 }
 

@@ -259,7 +259,7 @@ export class CurveBuckets {
     this.#addTokens(peer, tokens, time, presumed > 0 ? (1000 * presumed) / tokensPerSecond : took, presumed)
   }
 
-  #addMetrics(bucket: Bucket, metrics: Readonly<Record<string, number>> = {}): void {
+  #addMetrics(bucket: Bucket, metrics: Readonly<Record<string, number>>): void {
     for (const [name, value] of Object.entries(metrics)) {
       if (this.#metrics.size < MOST_METRICS) this.#metrics.add(name)
       if (this.#metrics.has(name)) addMetric(bucket, name, value)

@@ -225,7 +225,7 @@ export function peerDetail(swarm: Swarm, id: string, at: number, context: ViewCo
           first: validation.first.loss,
           best: validation.best.loss,
           last: validation.last.loss,
-          metrics: validation.last.metrics ?? {},
+          metrics: validation.last.metrics,
         }
       : null,
     staleness: stalenessDistribution(stalenessOf(record)),

@@ -203,12 +203,12 @@ function validationTotals(
     last: all.map(({ last }) => last),
   }
   const firstValidationLoss = mean(evaluations.first.map(({ loss }) => finite(loss)))
-  const metrics = [...new Set(all.flatMap(({ last }) => Object.keys(last.metrics ?? {})))]
+  const metrics = [...new Set(all.flatMap(({ last }) => Object.keys(last.metrics)))]
     .slice(0, MOST_METRICS)
     .sort(tellingFirst)
     .flatMap(name => {
       const at = (when: 'first' | 'last'): number | null =>
-        mean(evaluations[when].map(each => finite(each.metrics?.[name])))
+        mean(evaluations[when].map(each => finite(each.metrics[name])))
       const [first, last] = [at('first'), at('last')]
       // Long answers never match exactly, however well the model learns.
       return last === null || (name === 'exactMatch' && !first && !last) ? [] : { name, first, last }

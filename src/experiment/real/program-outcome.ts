@@ -102,9 +102,9 @@ async function readSite(log: string, began: number, signal: AbortSignal): Promis
       counted = event.tokens
     }
     if (event.type === 'evaluation') {
-      site.evaluations.push({ loss: event.loss, ...(event.metrics && { metrics: event.metrics }) })
+      site.evaluations.push({ loss: event.loss, metrics: event.metrics })
       site.losses.push({ x: ms, y: event.loss })
-      for (const [name, y] of Object.entries(event.metrics ?? {})) {
+      for (const [name, y] of Object.entries(event.metrics)) {
         if (!site.metrics.has(name)) site.metrics.set(name, [])
         site.metrics.get(name)!.push({ x: ms, y })
       }

@@ -1,4 +1,12 @@
 import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/events/telemetry.ts'
+import { isMapping } from '../../core/settings/merge.ts'
+
+/** Fills in the fields that the first releases did not record, in a line that is yet to be validated. */
+export function withAddedFields(line: unknown): unknown {
+  if (!isMapping(line)) return line
+  if (line.type === 'evaluation') return { metrics: {}, ...line }
+  return line.type === 'transfer' ? { protocol: 'unknown', ...line } : line
+}
 
 /**
  * Returns an event as today's peers record it. Under `fragments`, releases up to 0.7.0 had the roles the other way

@@ -148,7 +148,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     type: z.literal('evaluation'),
     step: count,
     loss: real,
-    metrics: z.record(text, real).optional(),
+    metrics: z.record(text, real),
     tokens: count,
   }),
   z.object({
@@ -204,7 +204,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     type: z.literal('transfer'),
     partner: text,
     address: text,
-    protocol: z.string().optional(),
+    protocol: text,
     content: z.enum(['parameters', 'samples', 'expert', 'optimizer', 'base']),
     bytes: count,
   }),

@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs'
 import type { Recorded } from '../../core/events/telemetry.ts'
 import { storageError } from '../../core/files/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
-import { migrateEvent } from '../migrations/events.ts'
+import { migrateEvent, withAddedFields } from '../migrations/events.ts'
 import { recordedSchema } from './event-schema.ts'
 
 /**
@@ -41,7 +41,7 @@ export function readEvents(path: string, signal?: AbortSignal): EventReader {
 /** Parses one line of events.jsonl; undefined if it is no valid event. @throws MurmurError `FORMAT_TOO_NEW` */
 export function parseEvent(line: string, path = 'events.jsonl'): Recorded | undefined {
   if (!line.startsWith('{')) return undefined // avoids the cost of an exception: a damaged file may have many such lines
-  const event = recordedSchema.safeParse(parseStored('events', path, line)).data
+  const event = recordedSchema.safeParse(withAddedFields(parseStored('events', path, line))).data
   return event && migrateEvent(event)
 }
 

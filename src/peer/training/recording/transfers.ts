@@ -12,7 +12,7 @@ const LEAST_BYTES = 64
 export function withTransferEvents(transport: Transport, telemetry: Telemetry): Transport {
   return watchStreams(transport, (id, role, partner) => {
     const { name: protocol, audit } = findProtocol(id) ?? {}
-    if (typeof audit !== 'object' || audit.sender !== role) return undefined
+    if (protocol === undefined || typeof audit !== 'object' || audit.sender !== role) return undefined
     // Parameters are first offered, and a peer that has the same ones already, as at the start of a run, declines them.
     // Their values follow as bulk bytes.
     let isOnlyOffered = audit.content === 'parameters'

@@ -31,8 +31,8 @@ function busyPeer(by: string): Recorded[] {
       exchangeEvent({ by, outcome, staleness: 12_345 }),
     ),
     { type: 'membership', change: 'joined', peer: 'x', live: 123, time, by },
-    { type: 'evaluation', step: 0, loss: 5.5, tokens: 4096, time, by },
-    { type: 'evaluation', step: 100, loss: 2.5, tokens: 4096, time, by },
+    { type: 'evaluation', step: 0, loss: 5.5, metrics: {}, tokens: 4096, time, by },
+    { type: 'evaluation', step: 100, loss: 2.5, metrics: {}, tokens: 4096, time, by },
     { type: 'state', state: 'lingering', detail: `模型 训练 👍 ${'long '.repeat(40)}${ESCAPE}[2J\n\r\tx`, time, by },
     { type: 'warning', reason: 'r', message: `bad ${ESCAPE}]0;title\u0007 ${'word '.repeat(50)}`, time, by },
   ]
@@ -106,8 +106,8 @@ test('one peer at 80 columns', t => {
   const more: Recorded[] = [
     { type: 'state', state: 'training', time, by: 'peer-a' },
     { type: 'membership', change: 'joined', peer: 'peer-b', live: 4, time, by: 'peer-a' },
-    { type: 'evaluation', step: 0, loss: 5.5, tokens: 4096, time, by: 'peer-a' },
-    { type: 'evaluation', step: 100, loss: 2.5, tokens: 4096, time, by: 'peer-a' },
+    { type: 'evaluation', step: 0, loss: 5.5, metrics: {}, tokens: 4096, time, by: 'peer-a' },
+    { type: 'evaluation', step: 100, loss: 2.5, metrics: {}, tokens: 4096, time, by: 'peer-a' },
   ]
   const swarm = swarmOf([...events, ...more], 600)
   const [state] = swarm.summaries()

@@ -92,7 +92,7 @@ test('a run with a budget of tokens has finished once they are spent', t => {
 
 test('the result of a finished run leaves out a peer that was lost', t => {
   const evaluation = (by: string, second: number, loss: number): Recorded => ({
-    ...{ type: 'evaluation', step: second, loss, tokens: 0, by },
+    ...{ type: 'evaluation', step: second, loss, metrics: {}, tokens: 0, by },
     time: BEGIN + 1000 * second,
   })
   const early = recorded(40, (peer, s) => peer === 'anna' && s > 1)

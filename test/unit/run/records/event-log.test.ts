@@ -41,7 +41,7 @@ test('reads recorded events back with their stamps, in order', async t => {
   const written = [
     { type: 'state', state: 'starting', detail: 'ünïcode' },
     { type: 'membership', change: 'joined', peer: 'peer-b', live: 2 },
-    { type: 'evaluation', step: 1, loss: 2, tokens: 9 },
+    { type: 'evaluation', step: 1, loss: 2, metrics: {}, tokens: 9 },
     { type: 'checkpoint', step: 1, path: 'x', bytes: 1, ms: 1 },
     { type: 'warning', reason: 'r', message: 'm' },
   ] as const

@@ -107,7 +107,7 @@ test('membership, state, evaluations, checkpoints and warnings', t => {
     { type: 'membership', change: 'lost', peer: 'peer-b', live: 2, ...stamp },
     { type: 'state', state: 'training', detail: 'solo', ...stamp },
     ...[5.5, 2.1, 2.4].map(
-      (loss, i): Recorded => ({ type: 'evaluation', step: i * 100, loss, tokens: 4096, ...stamp }),
+      (loss, i): Recorded => ({ type: 'evaluation', step: i * 100, loss, metrics: {}, tokens: 4096, ...stamp }),
     ),
     { type: 'checkpoint', step: 200, path: 'step-200.safetensors', bytes: 1000, ms: 5, ...stamp },
     ...Array.from({ length: 100 }, (_, i): Recorded => ({ type: 'warning', reason: `r${i}`, message: 'm', ...stamp })),
