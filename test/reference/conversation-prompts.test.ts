@@ -99,10 +99,12 @@ withPython("with every template, answers follow transformers' prompts and end as
         ask(exported, at, { add_generation_prompt: true }),
         ...(isBases ? [ask(jinja, at, { add_generation_prompt: true, ...site!.promptTraits!.variables })] : []),
       ]
-      // The last answer gets a further question, because some templates end a turn only then.
-      messages.push({ role: 'user', content: 'Thanks' })
-      const finished = [at + 1, at + 2].map(count => ask(exported, count, { tokenize: false }))
-      messages.pop()
+      // Some templates end a turn only when a further message follows. Not all of them know reasoning in think tags.
+      const content = messages[at]!.content.split('</think>').at(-1)!.trim()
+      const continued = [...messages, { role: 'user', content: 'Thanks' }].with(at, { ...messages[at]!, content })
+      const finished = [1, 2].map(more =>
+        ask(exported, 0, { conversation: continued.slice(0, at + more), tokenize: false }),
+      )
       checks.push(tokens => {
         for (const theirs of prompts.map(index => tokens[index])) {
           const differs = theirs?.findIndex((token, i) => token !== prompt[i]) ?? 0
@@ -110,8 +112,7 @@ withPython("with every template, answers follow transformers' prompts and end as
             JSON.stringify(tokenizer.decode(some.slice(differs, differs + 12)))
           expect(`${theirs}` === `${prompt}`, `prompt ${at} has ${near(prompt)}, not ${near(theirs ?? undefined)}`)
         }
-        // A finished conversation may lack the thought, or hold it as the record does.
-        const content = messages[at]!.content.split('</think>').at(-1)!.trim()
+        // A finished conversation may lack the thought.
         const said =
           content && text.includes(content)
             ? text.slice(text.indexOf(content))
