@@ -25,7 +25,7 @@ const conversations = [
   chat('When is the café open?', 'From May to October.'),
   chat('Do the bees fly?', '<think>\nIt rains.\n</think>\n\nNo.', 'Later?', 'Yes.'),
   chat('How many hives are there?', 'Nine.', 'Where?', 'Behind the mill.'),
-].map(turns => [{ role: 'system', content: 'Be brief. /no_think' }, ...turns])
+].map(turns => [{ role: 'system', content: 'Be brief.' }, ...turns])
 
 interface Case {
   folder: string
