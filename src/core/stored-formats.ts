@@ -37,7 +37,7 @@ export const FORMAT_VERSIONS = {
   sharing: 1,
   site: 1,
   source: 1,
-  specification: 9,
+  specification: 10,
   tensors: 3,
   terms: 1,
   'text-kind': 1,

@@ -151,6 +151,7 @@ for (const algorithm of [undefined, 'sparse', 'pairwise'] as const) {
 
 for (const [evaluation, expected] of [
   [{ every: 10 }, Array.from({ length: 29 }, (_, i) => 10 * (i + 1))],
+  [{ batches: 100, every: 100 }, [100, 200]],
   [{ batches: 100, patience: 5 }, [100, 200]],
 ] as const) {
   test.serial(`validations that the user asks for are all made: ${JSON.stringify(evaluation)}`, async t => {

@@ -3,7 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import { type Override, rankOf, writtenSettings } from '../../run/specification/overrides.ts'
 import { parseSpecification } from '../../run/specification/parse.ts'
-import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { ExternalModel } from './external-trainer.ts'
 import { averagedTensors, encodeTensorList } from './tensor-list.ts'
 
@@ -38,7 +38,6 @@ export function externalSpecification(
     model: { kind: 'external', sha256: sha256Of(encodeTensorList(model)), parameters },
     data: { partitions: 1 },
     checkpoint: { every: PERIOD },
-    evaluation: { every: EVALUATION_STEPS.external },
   }
   // Keys that choose a variant, such as the algorithm, go first. A key that the chosen variant lacks is then refused,
   // wherever it stands in the dictionary.

@@ -8,6 +8,7 @@ import type { Request } from '../specification/request.ts'
 import { canonicalSpecification } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { settingAt, withoutChoices } from '../specification/unset-keys.ts'
+import { validationSteps } from '../specification/validation-steps.ts'
 
 const LAST_WITHOUT_REQUEST = 8
 
@@ -20,6 +21,8 @@ function agrees(key: string, request: Request, given: RunSpecification, stored: 
   // The founder's columns are not in the stored run, and these three are replaced by what they stand for.
   if (key.startsWith('data.columns') || key === 'epochs' || (key === 'model.context' && written === 0)) return true
   if (key === 'model.frozenA' && written === true) return hasFrozenA(stored.model)
+  // A stored run did not tell the default steps between validations from the same number in its user's file.
+  if (key === 'evaluation.every') return validationSteps(given).every === validationSteps(stored).every
   return isMapping(written) ? isMapping(kept) : isDeepStrictEqual(settingAt(given, key), kept)
 }
 

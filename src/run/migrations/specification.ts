@@ -69,6 +69,14 @@ function withTodaysData(settings: Settings): Settings {
   return { ...settings, data: isEmpty ? { ...data, paths: [ownPlaceholder('documents')] } : data }
 }
 
+/** Up to release 0.10.0, a run stored the default steps between validations as if its user had set them. */
+function withDefaultValidations(settings: Settings): Settings {
+  const { every, ...evaluation } = sectionOf(settings, 'evaluation')
+  return every === (sectionOf(settings, 'model').kind === 'external' ? 1000 : 100)
+    ? { ...settings, evaluation }
+    : settings
+}
+
 /** Up to release 0.9.0, a run had the lowest version that its keys needed, so its version does not tell its age. */
 const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withPlainMean },
@@ -78,6 +86,7 @@ const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withMaskedAllReduce },
   { upTo: 8, migrate: withPlainMixture },
   { upTo: 8, migrate: withTodaysData },
+  { upTo: 9, migrate: withDefaultValidations },
 ]
 
 /** Returns the settings of a stored specification, without its `version`, as today's schema expects them. */

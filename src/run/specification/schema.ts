@@ -43,13 +43,10 @@ const checkpoint = z.strictObject({
   }),
 })
 
-/** The default number of steps between two validations. A user's own loop often runs on a GPU, which steps faster. */
-export const EVALUATION_STEPS = { builtIn: 100, external: 1000 }
-
 const evaluation = z.strictObject({
-  every: count(1_000_000_000).default(EVALUATION_STEPS.builtIn).register(keyDocumentation, {
+  every: count(1_000_000_000).optional().register(keyDocumentation, {
     description:
-      'Steps between two validations. The default adapts to the length of the run and to a tenth of its time.',
+      'Steps between two validations. By default about 100, adapted to the length of the run and to a tenth of its time.',
     unit: 'local steps',
   }),
   batches: count(10_000).default(8).register(keyDocumentation, {

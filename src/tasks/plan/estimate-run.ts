@@ -8,8 +8,9 @@ import { pacedMs } from '../../exchange/sparse/link-pace.ts'
 import { lingerMs } from '../../peer/member/ending.ts'
 import { GENERATION, generationMs, scoredExamples, spareShares } from '../../peer/training/report/measuring-budget.ts'
 import { SHORT_RUN } from '../../peer/training/report/validation.ts'
-import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { paceOf } from '../../run/specification/sites.ts'
+import { validationSteps } from '../../run/specification/validation-steps.ts'
 import { formatDuration } from '../format.ts'
 import type { StepTimes } from './time-steps.ts'
 
@@ -122,11 +123,11 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
   const reportMs = measuringMs(examples)
   const needs = { examples, waitMs: hasLongAnswers ? lingerMs({ specification: run }) : 0 }
   const { afterScores, inTraining } = spareShares(run, needs, { steps: computeMs, validation: curveMs })
-  const regular = (steps - 1) / evaluation.every
+  const { every, isFixed } = validationSteps(run)
+  const regular = (steps - 1) / every
   const wanted = Math.max(regular, Math.min(1 / SHORT_RUN.share - 1, steps / SHORT_RUN.steps))
-  const isDefault = evaluation.every === EVALUATION_STEPS.builtIn
-  const afforded = isDefault ? Math.floor(Math.min(wanted, (inTraining * computeMs) / curveMs)) : 0
-  const validations = isDefault ? afforded : Math.floor(regular)
+  const afforded = isFixed ? 0 : Math.floor(Math.min(wanted, (inTraining * computeMs) / curveMs))
+  const validations = isFixed ? Math.floor(regular) : afforded
   const answersMs = Math.min(
     generationMs(computeMs, afterScores * computeMs - afforded * curveMs, needs.waitMs),
     GENERATION.ofScoring * reportMs,

@@ -2,7 +2,8 @@ import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { isErrorCode, MurmurError } from '../../../core/errors.ts'
 import { warn } from '../../../core/events/telemetry.ts'
 import { SingleFlight } from '../../../core/time/single-flight.ts'
-import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { validationSteps } from '../../../run/specification/validation-steps.ts'
 import type { TrainingSteps } from '../../member/common-model.ts'
 import type { FinishedStep, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
@@ -116,10 +117,10 @@ export class Validation implements SiteService {
 
   #occasionAt(step: number): Occasion | undefined {
     const { plan, budget } = this.#c
-    const { every, patience } = this.#run.evaluation
+    const { patience } = this.#run.evaluation
+    const { every, isFixed } = validationSteps(this.#run)
     const isRegular = step % every === 0
-    if (every !== EVALUATION_STEPS[this.#run.model.kind === 'external' ? 'external' : 'builtIn'])
-      return isRegular ? 'demanded' : undefined
+    if (isFixed) return isRegular ? 'demanded' : undefined
     if (step === plan.steps) return undefined // the ending validates anyway
     // Early stopping counts validations, so leaving some out would delay it.
     if (isRegular && patience) return 'demanded'

@@ -31,7 +31,7 @@ test('keys are sorted at every level and the text survives a round trip', t => {
     const specification = withoutChoices(parseSpecification(file))
     const text = canonicalSpecification(specification)
     t.deepEqual(parseCanonical(text), specification)
-    t.deepEqual(JSON.parse(text), { ...specification, version: 9 })
+    t.deepEqual(JSON.parse(text), { ...specification, version: 10 })
     JSON.parse(text, (_, value: unknown) => {
       if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
       t.deepEqual(Object.keys(value), Object.keys(value).toSorted())

@@ -8,6 +8,7 @@ import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
 import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
+import { validationSteps } from '../../../../src/run/specification/validation-steps.ts'
 
 /** A user's file, and what a release made of it. */
 interface Pinned {
@@ -48,6 +49,7 @@ test('runs of 46fdce2 go on with a plain, unmasked mean', t => {
     'averaging.secure: false',
     'averaging.sliced: true',
     'data.paths: own:documents',
+    'evaluation.every: undefined',
   ])
 })
 
@@ -60,10 +62,18 @@ test('stages and fragments of earlier releases keep the settings that they did n
   t.deepEqual(parseSpecification(storedYaml(today)), withoutChoices(today))
 })
 
+test('an old run keeps the default steps between validations, which a new one can also set', t => {
+  const stored = read('17cda4d4/answers-a/run.yaml')
+  t.regex(stored, /evaluation:\n( {2}.*\n)* {2}every: 100\n/)
+  t.deepEqual(validationSteps(parseSpecification(stored)), { every: 100, isFixed: false })
+  const set = storedYaml(parseSpecification('evaluation: {every: 100}'))
+  t.deepEqual(validationSteps(parseSpecification(set)), { every: 100, isFixed: true })
+})
+
 test('every new run has the newest version, and an altered copy of an old run is a new run', t => {
-  t.regex(storedYaml(parseSpecification('')), /^version: 9$/m)
+  t.regex(storedYaml(parseSpecification('')), /^version: 10$/m)
   const old = parseSpecification(OLD_YAML)
-  t.like(JSON.parse(canonicalSpecification({ ...old, steps: 500 })), { version: 9, steps: 500 })
+  t.like(JSON.parse(canonicalSpecification({ ...old, steps: 500 })), { version: 10, steps: 500 })
   t.is(runId(parseSpecification(OLD_YAML, { overrides: [{ key: 'steps', value: '400', from: '--steps' }] })), OLD_ID)
 })
 
