@@ -92,8 +92,9 @@ export async function exampleGraph(
   let summed: Float32Array | undefined
   /** Returns one example's loss and gradient. Its sequences count as one, so they are summed before any clipping. */
   const ownGradient = async (packs: Pack[], gradientInit?: GradientInit): Promise<[number, Float32Array]> => {
-    const [{ shape, batch }, ...others] = packs as [Pack, ...Pack[]]
-    if (others.length === 0) return [await (await graphFor(shape)).lossAndGradients(batch, gradientInit), scratch]
+    const [pack, ...others] = packs as [Pack, ...Pack[]]
+    if (others.length === 0)
+      return [await (await graphFor(pack.shape)).lossAndGradients(pack.batch, gradientInit), scratch]
     summed ??= new Float32Array(scratch.length)
     return [await addMean(packs, summed.fill(0), gradientInit), summed]
   }

@@ -45,6 +45,7 @@ export class ConversationEncoder {
   readonly #format: TextFormat
   /** One time serves all renderings of a conversation, because they must agree, also at midnight. */
   readonly #now = new Date()
+  readonly #endTexts: readonly string[]
   readonly #laterEnds = new Map<boolean, number[]>()
 
   private constructor(tokenizer: Tokenizer, chat: ChatTemplate, format: TextFormat) {
@@ -52,6 +53,7 @@ export class ConversationEncoder {
     this.#tokenizer = tokenizer
     this.#answers = new AnswerRenderer(chat)
     this.#format = format
+    this.#endTexts = format.ends.map(token => tokenizer.decode([token]))
   }
 
   /** Creates an encoder for a model's chat format. @throws MurmurError `USAGE` for one that cannot be trained */
@@ -129,7 +131,8 @@ export class ConversationEncoder {
     const places = tokens.flatMap((token, at) => (ends.includes(token) ? at + 1 : []))
     // An answer may quote an end token, such as HTML's </s>.
     const said = reasoning + content + (calls ? JSON.stringify(calls.map(call => call.function)) : '')
-    const end = places[this.#tokenizer.encode(said).filter(token => ends.includes(token)).length]
+    const quoted = this.#endTexts.some(text => said.includes(text)) ? [...this.#tokenizer.encode(said)] : []
+    const end = places[quoted.filter(token => ends.includes(token)).length]
     if (end === undefined)
       return places.at(-1) === tokens.length ? tokens : [...tokens, ...this.#laterEnd(calls !== undefined)]
     const wanted = calls?.at(-1)?.function.name ?? content.trim()

@@ -14,7 +14,7 @@ export interface Pack {
   /** The pack's examples, in the order of their targets. */
   examples: readonly Sequence[]
   /** The inputs of `packedModel`. */
-  batch: Batch
+  readonly batch: Batch
   /** The number of tokens that the loss counts. */
   trained: number
 }
@@ -87,8 +87,15 @@ function packOf(group: readonly Sequence[], shape: PackShape): Pack {
   }
   const sizes = group.map(({ tokens }) => tokens.length - 1 - shared)
   const weights = new Float32Array(shape.targets).fill(1 / count, 0, count)
-  const batch = { inputs, ...packedAttention(shared, sizes, shape.tokens), rows, targets, weights }
-  return { shape, examples: group, batch, trained: count }
+  return {
+    shape,
+    examples: group,
+    trained: count,
+    // A long conversation may fill dozens of packs, so their square masks must not all exist at once.
+    get batch() {
+      return { inputs, ...packedAttention(shared, sizes, shape.tokens), rows, targets, weights }
+    },
+  }
 }
 
 /** Keeps examples apart in a row of `size` tokens: a shared prefix, the rest of each example, and padding. */
