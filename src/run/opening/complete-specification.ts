@@ -2,6 +2,7 @@ import { createBase } from '../../compute/models/create-frozen.ts'
 import { blocksOf, createModel, transformerOf } from '../../compute/models/registry.ts'
 import type { ComputeInit } from '../../compute/trainer/trainer-config.ts'
 import { usesGpu } from '../../compute/trainer/uses-gpu.ts'
+import type { SharedWith } from '../../core/model/audience.ts'
 import { withSetting } from '../../core/settings/merge.ts'
 import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import { readPrivacy } from '../checkpoint/privacy-file.ts'
@@ -90,6 +91,8 @@ export interface FounderMachine extends Omit<OwnData, 'compute' | 'signal'>, Pic
   compute?: ComputeInit
   /** Whether no other peer starts the same run by itself, so that its id may be random. */
   isUnique?: boolean
+  /** Who may get the run's model. */
+  sharedWith?: SharedWith
 }
 
 export interface CompletedRun {
@@ -129,6 +132,7 @@ export async function completeSpecification(
   if (resumed) return { contents, local, asked: local, router, isResumed: true }
   const facts = {
     isPrivate: !init.hosts && Boolean(init.privacy ?? (await readPrivacy(place.paths.privacy))),
+    isPublic: init.sharedWith === 'anyone',
     predecessor,
     wasNamed: !isBehind && settingAt(last?.request, 'averaging.algorithm') !== undefined,
   }

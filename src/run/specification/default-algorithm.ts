@@ -4,6 +4,7 @@ import { expectedScope } from './heartbeat-scope.ts'
 import { hasFrozenA, PRIVATE_TIMEOUT } from './private-defaults.ts'
 import { runFeatures } from './run-features.ts'
 import { type RunSpecification, specificationSchema } from './schema.ts'
+import { obstacleToWholeModel, trainsTogether } from './sites.ts'
 import { isUnset, leavesAveraging, settingAt, withoutChoices } from './unset-keys.ts'
 
 /**
@@ -20,6 +21,8 @@ export interface AlgorithmFacts {
   parameters?: number | undefined
   /** Whether the founder trains with differential privacy. */
   isPrivate?: boolean | undefined
+  /** Whether anyone may join. */
+  isPublic?: boolean | undefined
   /** Whether the founder fine-tunes with LoRA on a GPU, whose steps are too fast for `pairwise` on an ordinary link. */
   isLoraOnGpu?: boolean | undefined
   /** The run that this one follows. Its secure aggregation stays, so that a forgotten option sends nothing unmasked. */
@@ -46,8 +49,20 @@ function averagingWith(run: RunSpecification, algorithm: string): Averaging | un
     : undefined
 }
 
-function inherited(run: RunSpecification, { predecessor, wasNamed }: AlgorithmFacts): Averaging | undefined {
+const hasDeadline = ({ time, tokens }: RunSpecification): boolean => (time ?? tokens) !== undefined
+
+/**
+ * Whether sites with their own data have a deadline. They cannot wait for their exchanges then, and on a slow link
+ * `pairwise` loses what one of them alone knows. A public run needs its defence more, and `sparse` has not been measured
+ * on small private or split models.
+ */
+const racesDeadline = (run: RunSpecification, { isPrivate, isPublic }: AlgorithmFacts): boolean =>
+  hasDeadline(run) && trainsTogether(run) && !obstacleToWholeModel(run) && !isPrivate && !isPublic
+
+function inherited(run: RunSpecification, facts: AlgorithmFacts): Averaging | undefined {
+  const { predecessor, wasNamed } = facts
   if (predecessor && runFeatures(predecessor).secure) return leavesAveraging(run) ? predecessor.averaging : undefined
+  if (predecessor && !hasDeadline(predecessor) && racesDeadline(run, facts)) return undefined
   const algorithm = predecessor?.averaging.algorithm ?? ''
   return !wasNamed && DEFAULT_ALGORITHMS.includes(algorithm) ? averagingWith(run, algorithm) : undefined
 }
@@ -74,7 +89,7 @@ export function defaultAveraging(run: RunSpecification, facts: AlgorithmFacts): 
   const kept = inherited(run, facts)
   if (kept || parameters === undefined) return kept
   const isNoisy = sumsNoise(run, facts)
-  const isSparse = parameters > SPARSE_ABOVE || (isLoraOnGpu && !isNoisy)
+  const isSparse = parameters > SPARSE_ABOVE || (isLoraOnGpu && !isNoisy) || racesDeadline(run, facts)
   return (
     (isSparse ? averagingWith(run, 'sparse') : undefined) ?? (isNoisy ? averagingWith(run, 'all-reduce') : undefined)
   )
@@ -86,9 +101,9 @@ export function defaultAveraging(run: RunSpecification, facts: AlgorithmFacts): 
  * number of sites. Averaged parameters would need √n times the rate. docs/reference/results.md has the measurements.
  */
 function sumsNoise(run: RunSpecification, { isPrivate }: AlgorithmFacts): boolean {
-  const { time, tokens, sites, model } = run
+  const { sites, model } = run
   // These settings are for sites of unequal speed or size, which `all-reduce` would force to make every step together.
-  if ((time ?? tokens) !== undefined || sites?.pace === 'free' || sites?.weights === 'examples') return false
+  if (hasDeadline(run) || sites?.pace === 'free' || sites?.weights === 'examples') return false
   const summed = { ...run, averaging: createAverager.settings.parse({ algorithm: 'all-reduce' }) }
   if (conflictsOf(runFeatures(summed)).length > 0 || expectedScope(summed)) return false
   // LoRA has all private defaults or none, also where its directory began without them.

@@ -77,6 +77,18 @@ test('a new private run of a fixed length averages gradients, and an earlier one
     t.is(chosen(yaml).averaging.algorithm, 'pairwise', yaml)
 })
 
+test('sites with their own data and a deadline average sparsely at any size', t => {
+  const chosen = (yaml: string, facts = {}) =>
+    resolveDefaults(parseSpecification(yaml), { start: { parameters: 1, ...facts } }).averaging.algorithm
+  const timed = 'sites: {}\ntime: 60\n'
+  for (const yaml of [timed, 'sites: {}\ntokens: 1000000']) t.is(chosen(yaml), 'sparse', yaml)
+  for (const yaml of ['sites: {}', 'time: 60', `${timed}model: {experts: 2}`, `${timed}averaging: {codec: int8}`])
+    t.is(chosen(yaml), 'pairwise', yaml)
+  for (const facts of [{ isPrivate: true }, { isPublic: true }, { predecessor: parseSpecification(timed) }])
+    t.is(chosen(timed, facts), 'pairwise')
+  t.is(chosen(timed, { predecessor: parseSpecification('sites: {}') }), 'sparse', 'the first round with a deadline')
+})
+
 const LORA = 'base: model.gguf\n'
 
 async function onDevice(yaml: string, isGpu: boolean, { earlier = '', isPrivate = false } = {}) {

@@ -38,8 +38,10 @@ test('only a new run gets fragments that follow the link', t => {
   t.like(begun('averaging: {algorithm: fragments, every: 5}').averaging, { every: 5 })
 })
 
+const TIMED_PAIRWISE = 'time: 60\naveraging: {algorithm: pairwise}'
+
 test('sites that keep in step and hold the whole model pool their second moment', t => {
-  for (const more of ['', 'averaging: {algorithm: pairwise}', 'averaging: {algorithm: fragments}', 'time: 60'])
+  for (const more of ['', 'averaging: {algorithm: pairwise}', 'averaging: {algorithm: fragments}', TIMED_PAIRWISE])
     t.is(secondMomentOf(begun(`sites: {}\n${more}`)), 'pooled', more)
   t.is(secondMomentOf(begun('sites: {}\naveraging: {secondMoment: local}')), 'local')
   for (const more of ['stages: 2', 'model: {experts: 2}', 'optimizer: {kind: sgd}', 'averaging: {algorithm: sparta}'])
