@@ -66,6 +66,27 @@ function periodAt(share: number): number {
   return schedule.period
 }
 
+test('a short run of ten sites publishes every range after every step, even beside a busy processor', t => {
+  let now = 0
+  const components = {
+    ranges: cutRanges(layoutParameters([{ name: 'w', part: 'all', shape: [600, 1000] }]).tensors),
+    shards: [{ name: 'all' }],
+    clock: { now: () => now },
+    processorTime: () => ({ thread: now, process: now }),
+    sites: () => [...'bcdefghij'],
+    progress: () => 0,
+    contribution: { period: () => 1, pacedSteps: () => 100 },
+    sum: { claimsOf: () => undefined },
+    feeds: { budget: () => 1e9, hasRoom: () => true, takesMerged: () => false, roundTripMs: 0 },
+  }
+  const schedule = new Schedule(components as unknown as ConstructorParameters<typeof Schedule>[0], 'auto')
+  const due = Array.from({ length: 100 }, (_, step) => {
+    now += 500
+    return schedule.onStep(step + 1).length
+  })
+  t.deepEqual(new Set(due.slice(10)), new Set([4]))
+})
+
 test('the period falls only while the arithmetic takes little of an accelerator', t => {
   t.deepEqual([0.01, 0.1].map(periodAt), [1, USUAL_PERIOD])
 })
