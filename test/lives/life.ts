@@ -201,24 +201,31 @@ function drawSlowDownload(stream: Random, seed: number): Life {
   }
 }
 
-const BUSY = { ...PLAIN, ballast: 2 ** 18, isBusy: true, length: 200 }
-
-/** A site whose link needs `ratio` steps to carry a byte a parameter. Up to 10, it is faster than `SLOWEST_LINK`. */
-function busySite(ratio: number): Site {
-  const [step, rate] = [0.75, Number(((8e-6 * BUSY.ballast) / (0.75 * ratio)).toPrecision(2))]
-  return { step, up: rate, down: rate }
+/**
+ * Draws the algorithm of a life on full links. Under `sparse` they go down to 26 kb/s. A final mean counts as stuck below
+ * `SLOWEST_LINK`, so the dense algorithms get a larger model, which fills faster links.
+ */
+function drawBusy(stream: Random) {
+  const algorithm = pick(stream, ['sparse', 'sparse', 'sparse', 'pairwise'] as const)
+  const [ballast, step] = algorithm === 'sparse' ? [2 ** 16, 2] : [2 ** 18, 0.75]
+  /** A site whose link needs `ratio` steps to carry a byte a parameter. */
+  const busySite = (ratio: number): Site => {
+    const rate = Number(((8e-6 * ballast) / (step * ratio)).toPrecision(2))
+    return { step, up: rate, down: rate }
+  }
+  return { busy: { ...PLAIN, algorithm, ballast, isBusy: true }, busySite }
 }
 
 /** One site or half of them are cut off while the links are full, and return with a backlog. */
 function drawBusyOutage(stream: Random, seed: number): Life {
-  const [ids, ratio, at] = [pick(stream, ['abc', 'abcd', 'abcd']), pick(stream, [2, 5]), 25 + stream.integer(20)]
+  const { busy, busySite } = drawBusy(stream)
+  const [ids, ratio, at] = [pick(stream, ['abc', 'abcd', 'abcd']), pick(stream, [2, 5]), 25 + stream.integer(40)]
   const cut = ids.slice(-pick(stream, [1, Math.floor(ids.length / 2)]))
   return {
-    ...BUSY,
+    ...busy,
     seed,
-    algorithm: pick(stream, ['sparse', 'sparse', 'sparse', 'pairwise']),
     hasDeadline: stream.integer(2) === 0,
-    length: 240,
+    length: 300,
     sites: sitesOf(ids, () => busySite(ratio)),
     faults: [{ kind: 'partition', sites: cut, at, to: at + pick(stream, [35, 100]) }],
   }
@@ -226,9 +233,10 @@ function drawBusyOutage(stream: Random, seed: number): Life {
 
 /** One site's uplink, or its link both ways, is many times slower than the others'. */
 function drawUnequalLinks(stream: Random, seed: number): Life {
+  const { busy, busySite } = drawBusy(stream)
   const ids = pick(stream, ['abc', 'abcd', 'abcde'])
   const [weak, usual, slow] = [pick(stream, [...ids]), busySite(0.5), busySite(pick(stream, [4, 10]))]
-  const [down, at] = [pick(stream, [slow, usual]).down, 25 + stream.integer(20)]
+  const [down, at] = [pick(stream, [slow, usual]).down, 25 + stream.integer(40)]
   const fault: Fault = {
     kind: pick(stream, ['kill', 'partition']),
     sites: pick(stream, [...ids.slice(1)]),
@@ -236,9 +244,9 @@ function drawUnequalLinks(stream: Random, seed: number): Life {
     to: at + 35,
   }
   return {
-    ...BUSY,
+    ...busy,
     seed,
-    algorithm: pick(stream, ['sparse', 'sparse', 'sparse', 'pairwise']),
+    length: 200,
     sites: sitesOf(ids, id => (id === weak ? { ...slow, down } : usual)),
     faults: pick(stream, [[], [fault]]),
   }

@@ -1,5 +1,6 @@
 import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { sha256Of } from '../../core/bytes/sha256.ts'
+import { discard } from '../../core/debug-log.ts'
 import { messageOf } from '../../core/errors.ts'
 import { updatesIn } from '../../core/events/log-counts.ts'
 import { warn } from '../../core/events/telemetry.ts'
@@ -12,7 +13,7 @@ import { type Channel, type PeerId, receiveBytes } from '../../network/transport
 import { ExchangeRefused, failureOf } from '../failure.ts'
 import { branchesOf, type Gaps, type Survey } from './gaps.ts'
 import type { SparseState } from './inbox.ts'
-import { ask, type Holdings, SILENCE_MS, SPARSE_PROTOCOL, sendBytes, whileMoving } from './protocol.ts'
+import { ask, type Holdings, SILENCE_MS, SPARSE_PROTOCOL, sendBytes, TAKEN, whileMoving } from './protocol.ts'
 import { inTurns, type Span } from './ranges.ts'
 import type { SparseComponents } from './shared-sum.ts'
 
@@ -27,6 +28,12 @@ const DIGEST_BYTES = 16
 
 /** The largest distance, as a share of this model's norm, at which a minority's model is still adopted. */
 const FURTHEST = 0.5
+
+/**
+ * The factor by which a repair may be slower than `SLOWEST_LINK`. A site that has trained along by merged updates may
+ * have a link far slower than any on which dense averaging works.
+ */
+const SLOWER_REPAIR = 16
 
 interface AgreementComponents extends SparseComponents, SparseState {
   gaps: Gaps
@@ -112,7 +119,7 @@ export class Agreement {
     const began = clock.now()
     const isAwaited = (): boolean =>
       this.#repairs.open > 0 || (this.#repairs.served === 0 && clock.now() < began + SILENCE_MS)
-    while (isAwaited() && clock.now() < began + SILENCE_MS + sum.values.byteLength / SLOWEST_LINK)
+    while (isAwaited() && clock.now() < began + SILENCE_MS + (SLOWER_REPAIR * sum.values.byteLength) / SLOWEST_LINK)
       await clock.sleep(ASKING_MS.most, signal)
   }
 
@@ -137,8 +144,10 @@ export class Agreement {
       if (bytes > 0) this.#c.telemetry.record({ type: 'transfer', ...recipient, content: 'parameters', bytes })
       for (const { start, end } of sent)
         await sendBytes(channel, rawBytes(this.#c.sum.values.subarray(start, end)), inner)
+      // The pieces may still lie in buffers, and would be lost if this site left now.
+      await receiveBytes(channel, 1, inner)
     }
-    await whileMoving(this.#c, channel, signal, send, this.#c.sum.values.byteLength)
+    await whileMoving(this.#c, channel, signal, send, SLOWER_REPAIR * this.#c.sum.values.byteLength)
   }
 
   /**
@@ -201,7 +210,7 @@ export class Agreement {
    */
   async #repair(leader: PeerId, wanted: Holdings, isMajority: boolean, signal: AbortSignal): Promise<void> {
     const { sum, run, clock, parameters } = this.#c
-    const bulkBytes = sum.version.isInexact ? sum.values.byteLength : 0
+    const bulkBytes = sum.version.isInexact ? SLOWER_REPAIR * sum.values.byteLength : 0
     const staged = scratchOf(parameters, sum.values.length)
     try {
       await copyLong(staged, sum.values)
@@ -250,6 +259,8 @@ export class Agreement {
       addScaled(theirs, this.#c.sum.values.subarray(start, end), -1)
       if (isTrained) fetched.distance += sumOfSquares(theirs)
     }
+    // The pieces have arrived, even if their sender has gone and cannot hear of it.
+    await sendBytes(channel, Uint8Array.of(TAKEN), signal).catch(discard('confirming a repair'))
     return fetched
   }
 

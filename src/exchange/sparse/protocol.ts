@@ -69,7 +69,7 @@ export const holdingsSchema = logCounts.extend({
  *     holdings  ->  holdings
  *     fill      ->  range, [updates]
  *     rounded   ->  the model's version, [its values in 8 bits], which a byte confirms
- *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
+ *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces], which a byte confirms
  */
 export const SPARSE_PROTOCOL = declareProtocol({
   id: '/murmuration/sparse/5.0.0',
