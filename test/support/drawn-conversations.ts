@@ -4,7 +4,7 @@ import { type Random, random } from '../../src/core/math/random.ts'
 export const WORDS = 'shelf box north ferry honey seven Zürich 東京 it\'s "so" 4.5 {x} a<b'.split(' ')
 
 /** A record of a data file, in the spelling that transformers takes. */
-export interface DrawnConversation {
+interface DrawnConversation {
   messages: TemplateMessage[]
   tools?: Tool[]
 }
