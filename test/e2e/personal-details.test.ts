@@ -79,6 +79,20 @@ test.serial('the choice holds for later rounds and commands, and one that came l
   t.like(await readPersonalDetails(run), { replaced: false })
 })
 
+test.serial('only a model that descends from unredacted steps is said to hold the originals', async t => {
+  const run = folderWith({})
+  const flags = [...TINY, '--steps=2', '-d', run, '--data', notes('is')]
+  const holdsOriginals = async (...more: string[]) => {
+    await murmur('train', ...flags, ...more)
+    return (await readPersonalDetails(run))?.trainedUnredacted
+  }
+  await murmur('train', ...flags)
+  t.false(await holdsOriginals('--redact', '--start-over', '--learning-rate=0.001'))
+  t.false(await holdsOriginals('--round=3', '--learning-rate=0.001'))
+  t.true(await holdsOriginals('--round=4', '--weights', join(run, 'rounds/1')))
+  t.false(await holdsOriginals('--round=5', '--weights', join(run, 'rounds/3')))
+})
+
 test.serial('each site is asked, and one that redacts cannot share its files', async t => {
   const [first, second] = [folderWith({}), folderWith({})]
   const start = ['start', ...TINY, '--data', notes('is'), '--wait-for=3', '-d', first, ...PEER]

@@ -81,7 +81,7 @@ export async function readProtection(
     privacy: (await spentIn(paths.privacy, run, log.privacy)) ?? log.privacy,
     sharesMetrics: !row(log.self)?.withheld,
     isSplit: Boolean(stages || slices || experts),
-    details: (await readPersonalDetails(directory)) ?? null,
+    details: await detailsIn(directory),
     recipients: recipients.map(each => ({ ...each, name: row(each.peer)?.name ?? null })),
     audit: { head: log.head, problem: log.problem },
   }
@@ -189,4 +189,11 @@ class AuditedRun {
     else this.problem = `names more than ${MOST_RECIPIENTS} peers`
     return recipient
   }
+}
+
+async function detailsIn(directory: string): Promise<PersonalDetails | null> {
+  const record = await readPersonalDetails(directory)
+  if (!record) return null
+  const { runs: _, ...details } = record
+  return details
 }

@@ -122,7 +122,8 @@ export async function startBuiltIn(
   await restoreExpert(trainer, peer, resumed, telemetry)
   signal.throwIfAborted()
   const { dataShare, details } = trainer.description
-  await noteDetails({ directory: directory.paths.root, config, details, hasTrained }, telemetry)
+  const history = { specification, steps: resumed?.step ?? 0, continues: peer.continues !== undefined }
+  await noteDetails({ directory: directory.paths.root, config, details, ...history }, telemetry)
   await init.onReady?.({ partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer, transport, telemetry })
   return { trainer, resumed, experts }
 }
