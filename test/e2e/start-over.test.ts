@@ -59,6 +59,28 @@ test.serial('the model of a rehearsal stays at home when the joint run begins af
   await t.throwsAsync(murmur(...start, '--weights', 'a/rounds/1'), { code: 'ANSWER_NEEDED', message: /trained alone/ })
 })
 
+test.serial('a rehearsal on the bundled text leaves the joint run all its steps', async t => {
+  enter()
+  const run = [...RUN.slice(0, RUN.indexOf('--data')), ...CPU, '-d', 'a']
+  await murmur('train', ...run)
+  const stepsOf = async () => (await murmur('start', ...run, ...PEER, '--wait-for', '1')).stdout.match(/"type":"step"/g)
+  t.is((await stepsOf())?.length, 4)
+  t.is(await stepsOf(), null, 'the same command then resumes that round')
+})
+
+test.serial('a site cannot join with the steps of its rehearsal', async t => {
+  enter()
+  const founder = murmurInProcess('start', ...RUN, ...CPU, ...PEER, '-d', 'a', '--wait-for', '2')
+  t.teardown(() => founder.stop())
+  const [invitation] = JSON.parse(await founder.printed(/^.*"type":"listening".*$/m)).invitations
+  const own = ['--data', 'x.txt', ...CPU, '-d', 'b']
+  await murmur('train', 'a/run.yaml', ...own)
+  await t.throwsAsync(murmur('join', invitation, ...own, ...PEER, '--share-model'), {
+    code: 'RUN_MISMATCH',
+    message: /4 of this run's steps alone/,
+  })
+})
+
 test.serial('enrolled sites try rates from the base, and undo all rounds', async t => {
   const plants = new Plants(t)
   const run = (...args: string[]) => plants.announce('a', '--min-sites', '2', ...args)

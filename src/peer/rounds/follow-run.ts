@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { lineageOf, readHistory } from '../../run/checkpoint/ancestors.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
@@ -11,10 +12,12 @@ import { inheritLocalState } from '../../run/checkpoint/inherit-local-state.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { replaceRun } from '../../run/checkpoint/replace-run.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { wasTrainedAlone } from '../../run/checkpoint/sharing.ts'
 import { currentRound, readRound, type StoredRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import {
   type Continuation,
   changesOf,
+  hadPartners,
   hasOtherBase,
   requireContinuable,
   stateFor,
@@ -49,6 +52,7 @@ export async function followRun(
   const hasSameKey = key !== undefined && (await readTerms(paths.root)).accepted?.key === keyText(key)
   const follows = present && !isSame && (lineageOf(next).includes(present.run) || (hasSameKey && next.parent))
   if (isTrained && !isSame && !follows) return undefined // `claim` refuses it
+  if (isTrained && isSame) await refuseRehearsal(paths, present.run)
   await requireTerms(paths.root, { specification: next, key: keyText(key) }, { ...consent, isTrained })
   if (!follows || !(isTrained || (await currentRound(paths.root)))) return undefined
   const { run, specification: before } = present
@@ -76,6 +80,18 @@ export async function followRun(
     ...(isMoved && !start && { hasOtherBase: true }),
     ...(startsOver(next) && { startsOver: true }),
   }
+}
+
+/**
+ * Refuses a directory that has trained this very run only alone. Joining would resume that, and the site's rehearsal
+ * would count as its steps.
+ * @throws MurmurError `RUN_MISMATCH`
+ */
+async function refuseRehearsal({ root, checkpoints }: RunPaths, run: string): Promise<void> {
+  const state = (await wasTrainedAlone(root)) ? (await latestPaged(checkpoints, { runId: run }))?.state : undefined
+  if (!state?.step || hadPartners(state)) return
+  const message = `${root} has used ${state.step} of this run's steps alone: join with another --directory`
+  throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path: root } })
 }
 
 /**

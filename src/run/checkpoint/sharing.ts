@@ -8,7 +8,7 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { ROUNDS, readRunSpecification, runPaths } from './run-directory.ts'
 import { currentRound, readRound } from './stored-rounds.ts'
 
-const contents = z.object({ sharedWith: z.enum(AUDIENCES) })
+const contents = z.object({ sharedWith: z.enum(AUDIENCES), isAlone: z.literal(true).optional() })
 const fileOf = (directory: string): string => join(directory, 'sharing.json')
 
 /** @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
@@ -38,6 +38,19 @@ export async function sharingOf(opened: { path: string; specification: RunSpecif
   return recorded ?? (dataFiles(opened.specification).length > 0 ? 'nobody' : 'anyone')
 }
 
-/** @throws MurmurError `STORAGE_FAILED` */
-export const recordSharing = (directory: string, sharedWith: SharedWith): Promise<void> =>
-  writeStored('sharing', fileOf(directory), { sharedWith })
+/**
+ * Whether the last start in a directory trained without other sites. Its model's audience does not show that, since a
+ * model of the bundled text is public.
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
+ */
+export async function wasTrainedAlone(directory: string): Promise<boolean> {
+  const isAlone = (await readStored('sharing', fileOf(directory), contents))?.isAlone
+  return isAlone ?? (await readSharing(directory)) === 'nobody'
+}
+
+/**
+ * @param isAlone whether this start trains without other sites
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+export const recordSharing = (directory: string, sharedWith: SharedWith, isAlone = false): Promise<void> =>
+  writeStored('sharing', fileOf(directory), { sharedWith, ...(isAlone && sharedWith !== 'nobody' && { isAlone }) })

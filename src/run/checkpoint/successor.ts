@@ -126,6 +126,9 @@ export function swarmTokens({ tokens, othersTokens = {} }: PagedCheckpoint): num
   return Object.values(othersTokens).reduce((sum, other) => sum + other, tokens)
 }
 
+/** Whether other peers have trained on a checkpoint's run. */
+export const hadPartners = (state: PagedCheckpoint): boolean => swarmTokens(state) > state.tokens
+
 /** Whether a checkpoint leaves nothing of its run to train. */
 export function isFinished(state: PagedCheckpoint, { steps, tokens = Infinity }: RunSpecification): boolean {
   const { progress } = state

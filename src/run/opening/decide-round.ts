@@ -172,9 +172,22 @@ function startOf(
 
 function beginsRound(last: HeldRun, start: StoredRound, contents: DirectoryContents, request: StartRequest): boolean {
   const isAsked = request.nextRound ? !resumes(last, start, request) : isAskedFor(last, contents, request)
-  // The steps of a rehearsal must not come out of the other sites' budget.
-  const wasRehearsal = last.sharedWith === 'nobody' && request.sharedWith !== 'nobody' && last.checkpoint !== undefined
-  return isAsked || (wasRehearsal && request.asked.round === undefined)
+  return isAsked || endsRehearsal(last, contents, request)
+}
+
+/**
+ * Whether other sites are to join a run that was last trained alone. They get a round of their own, since the steps of
+ * a rehearsal must not come out of their budget.
+ * @throws MurmurError `RUN_MISMATCH` if the request names the rehearsal's round
+ */
+function endsRehearsal(last: HeldRun, { path, progress }: DirectoryContents, request: StartRequest): boolean {
+  if (!last.wasAlone || request.sharedWith === 'nobody' || !last.checkpoint) return false
+  if (request.asked.round === undefined) return true
+  // By naming its round, a founder returns to a joint run with which it has gone on alone for a while.
+  if (!progress?.steps || progress.hadPartners) return false
+  const { round } = last
+  const message = `Round ${round} in ${path} has used ${progress.steps} of its steps alone: pass --round ${round + 1} to give the sites all of theirs`
+  throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path, round } })
 }
 
 /**

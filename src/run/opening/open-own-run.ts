@@ -159,7 +159,8 @@ async function recordAudience(
   // Steps made alone on the text that everybody has give a model nothing to hide.
   const hasOwnFiles = files.data?.some(path => path !== shippedText)
   const addsNothing = sharedWith === 'nobody' && !weights && !hasOwnFiles && (await markedModels(local)).length === 0
-  await recordSharing(directory, addsNothing ? ((await readSharing(directory)) ?? 'anyone') : sharedWith)
+  const audience = addsNothing ? ((await readSharing(directory)) ?? 'anyone') : sharedWith
+  await recordSharing(directory, audience, sharedWith === 'nobody')
 }
 
 /** A stored round keeps the audience that it had, unless the user has now agreed to share its very model. */

@@ -4,9 +4,9 @@ import type { SharedWith } from '../../core/model/audience.ts'
 import { type History, readHistory } from '../checkpoint/ancestors.ts'
 import { latestPaged } from '../checkpoint/checkpoint.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
-import { readSharing } from '../checkpoint/sharing.ts'
+import { readSharing, wasTrainedAlone } from '../checkpoint/sharing.ts'
 import { readRound, type StoredRound } from '../checkpoint/stored-rounds.ts'
-import { changesOf, isFinished, runsFrom, swarmTokens } from '../checkpoint/successor.ts'
+import { changesOf, hadPartners, isFinished, runsFrom, swarmTokens } from '../checkpoint/successor.ts'
 import { dataChange } from '../own-data/data-fingerprint.ts'
 import { absolutePath, type DataRecord, readDataRecord } from '../own-data/data-record.ts'
 import { dataFiles } from '../specification/data-files.ts'
@@ -65,6 +65,8 @@ export interface HeldRun extends StoredRound {
   record: DataRecord | undefined
   /** Who may get its model; undefined if it has none. */
   sharedWith: SharedWith | undefined
+  /** Whether its last start was one without other sites. @default false */
+  wasAlone?: boolean
 }
 
 export interface DirectoryContents {
@@ -75,8 +77,8 @@ export interface DirectoryContents {
   next: string
   /** The rounds in the last run's directory. */
   history: History
-  /** How far the last run has come. It is read only if settings or data have changed. */
-  progress?: { steps: number; tokens: number; isFinished: boolean } | undefined
+  /** How far the last run has come. It is read only if settings or data have changed, or it was trained alone. */
+  progress?: { steps: number; tokens: number; isFinished: boolean; hadPartners?: boolean } | undefined
   /** The round that the request names with `from`. */
   named?: StoredRound | undefined
   /** The folders of the rounds that had another learning rate than the request, and show no clear gain. */
@@ -123,17 +125,25 @@ export async function readDirectory(path: string, request: StartRequest): Promis
 
 async function readHeldRun(directory: string): Promise<HeldRun> {
   const round = (await readRound(directory))!
-  return { ...round, record: await readDataRecord(directory, round.run), sharedWith: await readSharing(directory) }
+  const [sharedWith, wasAlone] = [await readSharing(directory), await wasTrainedAlone(directory)]
+  return { ...round, record: await readDataRecord(directory, round.run), sharedWith, wasAlone }
 }
 
 async function progressOf(last: HeldRun, request: StartRequest): Promise<DirectoryContents['progress']> {
   const isEdited = last.record && dataChange(last.record, request) === 'edited'
-  if (!isEdited && (request.nextRound || changesOf(last.specification, request.asked).length === 0)) return undefined
+  const isSame = request.nextRound || changesOf(last.specification, request.asked).length === 0
+  if (!isEdited && isSame && !(last.wasAlone && request.sharedWith !== 'nobody')) return undefined
   // Whoever goes on from a damaged checkpoint reports it, and a start that resumes an earlier run does not need it.
   const found = await latestPaged(runPaths(last.directory).checkpoints, { runId: last.run }).catch(() => undefined)
   if (!found) return undefined
   const { state } = found
-  return { steps: state.step, tokens: swarmTokens(state), isFinished: isFinished(state, last.specification) }
+  const tokens = swarmTokens(state)
+  return {
+    steps: state.step,
+    tokens,
+    isFinished: isFinished(state, last.specification),
+    hadPartners: hadPartners(state),
+  }
 }
 
 function unrelatedFiles({ record, specification }: HeldRun, data: readonly string[]): readonly string[] | undefined {

@@ -46,7 +46,7 @@ const longer = { asked: settings('steps: 200') }
 
 const slower = { asked: settings('steps: 100\noptimizer: {learningRate: 0.001}') }
 const doubtful = (steps: number): DirectoryContents => ({ ...holding(steps), doubtful: ['runs/a'] })
-const rehearsed = (steps: number) => holding(steps, { sharedWith: 'nobody' })
+const rehearsed = (steps: number) => holding(steps, { sharedWith: 'nobody', wasAlone: true })
 const RATE_QUESTION = /^ANSWER_NEEDED: .* to 0.001.*add --start-over; if not, add --no-start-over$/
 const ANEW = 'round (round 2) in runs/a, anew'
 
@@ -89,6 +89,13 @@ const TABLE: [situation: string, DirectoryContents, Partial<StartRequest>, outco
   ['after a rehearsal, afresh', rehearsed(50), { startOver: true }, ANEW],
   ['after a rehearsal, from its model', rehearsed(100), longer, 'round (round 2) in runs/a'],
   ['after half a rehearsal, from its model', rehearsed(50), {}, 'round (round 2) in runs/a'],
+  [
+    'after a rehearsal on public text',
+    holding(50, { sharedWith: 'anyone', wasAlone: true }),
+    {},
+    'round (round 2) in runs/a',
+  ],
+  ['the round of a rehearsal', rehearsed(50), round(1), /^RUN_MISMATCH: .*50 of its steps alone: pass --round 2/],
   ['another rate, halfway', doubtful(50), slower, RATE_QUESTION],
   ['another rate, finished', doubtful(100), slower, RATE_QUESTION],
   ['another rate in the next round', doubtful(100), { ...slower, nextRound: true }, RATE_QUESTION],
