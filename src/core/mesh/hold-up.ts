@@ -3,8 +3,8 @@ import type { Account } from '../events/account.ts'
 import type { SiteDelivery } from '../events/delivery.ts'
 import { median } from '../math/median.ts'
 
-/** The shares of its time from which a site is held up, and from which it mostly waits. */
-export const WAITING = { held: 0.3, mostly: 0.5 }
+/** The shares of its time below which a site hardly waits, and from which it is held up, or mostly waits. */
+export const WAITING = { hardly: 0.1, held: 0.3, mostly: 0.5 }
 
 /** Fewer seconds of waiting than this do not justify starting the run again with other settings. */
 const LEAST_SECONDS = 20
@@ -38,7 +38,7 @@ export const waitedShare = (account: Account | undefined): number =>
 
 /**
  * Finds what sets the pace of these sites, in any order. The site that is waited for may only seem slow, because its
- * news is late. So a processor is blamed only if its own site hardly waits.
+ * news is late. So a processor is blamed only if its own site hardly waits, or waits little and computes slowly.
  */
 export function holdUpOf(given: readonly AccountedSite[]): HoldUp | undefined {
   const sites = given.toSorted((a, b) => waitedShare(a.account) - waitedShare(b.account) || (a.id < b.id ? -1 : 1))
@@ -52,15 +52,15 @@ export function holdUpOf(given: readonly AccountedSite[]): HoldUp | undefined {
     waiting,
     isSevere,
   })
-  const isHeld = waiting >= WAITING.held
-  if (!isHeld || waitedShare(busiest.account) >= waiting / 2) {
-    const slow = slowLinkOf(sites)
-    return slow || isHeld ? found('link', slow) : undefined
-  }
+  const slow = slowLinkOf(sites)
+  if (waiting < WAITING.held) return slow && found('link', slow)
   const { sites: forSites, network, speed } = idlest.account!
-  if (forSites >= network || (busiest.account?.speed ?? 0) < SIMILAR_SPEED * speed) return found('processor', busiest)
+  const least = waitedShare(busiest.account)
+  const isSlower = (busiest.account?.speed ?? 0) < SIMILAR_SPEED * speed
+  if (isSlower && least < waiting / 2) return found('processor', busiest)
+  if (slow || least >= WAITING.hardly) return found('link', slow)
   // A site that waits for the network while the others do not has the slow link itself.
-  return found('link', slowLinkOf(sites) ?? idlest)
+  return forSites >= network ? found('processor', busiest) : found('link', idlest)
 }
 
 /** Finds the one site whose link is much slower than the others'. Between two sites, either end may be the slow one. */
@@ -97,4 +97,4 @@ export function holdUpText({ cause, site, isSevere }: HoldUp): string {
 
 /** Words what to do about a hold-up. */
 export const holdUpRemedy = ({ cause }: HoldUp, algorithm: string | undefined, isSecure?: boolean): string =>
-  cause === 'link' ? linkRemedy(algorithm, isSecure) : 'Give it a faster machine or backend, or run with --time'
+  cause === 'link' ? linkRemedy(algorithm, isSecure) : 'Speed it up, or run with --time'

@@ -60,10 +60,10 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
       ? { ...reason(live, alerts, alerts[0]), level: 'warning' as const }
       : verdict('healthy', HEALTHY)
     const adding = (words: string): Health => ({ ...health, sentence: health.sentence + words })
+    if (holdUp?.site) return adding(`; ${holdUp.text}`)
     const lag = undelivered(states.filter(peer => peer.presence === 'live' || deliversLittle(peer)))
     if (lag) return adding(`${health.sentence === HEALTHY ? ' so far' : ''}. ${lag}`)
     if (paused > 0) return adding(`; ${peers(paused)} paused`)
-    if (holdUp?.site) return adding(`; ${holdUp.text}`)
     return live.length === 1 && left.length > 0 ? adding('; alone: all other peers left') : health
   }
   return verdict('waiting', `Starting: ${peers(live.length)}`)

@@ -27,6 +27,7 @@ import type { Roster } from '../sites/roster.ts'
 import type { SitePlan } from '../sites/site-plan.ts'
 import type { ModelVersionTracker } from '../sites/versions/model-version-tracker.ts'
 import type { Deliveries } from './deliveries.ts'
+import type { RoundTrips } from './round-trips.ts'
 import type { WaitTimes } from './wait-times.ts'
 
 /** The milliseconds between two renewals of the account, and between two records of it. */
@@ -57,10 +58,11 @@ interface AccountsComponents {
   clock: Pick<Clock, 'now'>
   telemetry: Telemetry
   member: Pick<SwarmMember, 'membership' | 'life' | 'hasText'>
-  common: Pick<CommonModel, 'pacing'>
+  common: Pick<CommonModel, 'pacing' | 'isReplicated'>
   plan: Pick<SitePlan, 'done' | 'pace'>
   roster: Roster
   waits: WaitTimes
+  roundTrips: RoundTrips
   history: Pick<ModelVersionTracker, 'ownShare' | 'unmixedShare'>
   deliveries: Pick<Deliveries, 'own' | 'isSettled'>
   disclosure: Pick<Disclosure, 'allows'>
@@ -140,10 +142,9 @@ export class Accounts {
   }
 
   #publish(times: ReturnType<WaitTimes['recent']>): boolean {
-    const { member, waits, history, deliveries, disclosure } = this.#c
+    const { member, history, deliveries, disclosure } = this.#c
     if (!times) return false
-    if (!member.life.hasFinished)
-      this.#slowLink = waits.paths.slowLink(peer => member.membership.get(peer) !== undefined)
+    if (!member.life.hasFinished) this.#slowLink = this.#findSlowLink()
     const share = (value: number): number => Math.round(100 * Math.min(1, Math.max(0, value))) / 100
     const account: Account = {
       ...times,
@@ -160,6 +161,13 @@ export class Accounts {
     this.own = accountSchema.safeParse(account).data ?? this.own
     member.membership.update({ account: this.own })
     return this.own !== undefined
+  }
+
+  #findSlowLink(): PeerId | undefined {
+    const { common, waits, roundTrips, roster, member } = this.#c
+    if (!common.isReplicated) return waits.paths.slowLink(peer => member.membership.get(peer) !== undefined)
+    // Probes cost bytes, so they are sent only while a link holds the run up, and not on purpose.
+    return this.holdUp?.cause === 'link' && !common.pacing ? roundTrips.slowLink(roster.followed()) : undefined
   }
 
   #record(): void {

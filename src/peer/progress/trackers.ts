@@ -27,6 +27,7 @@ import { Mixing } from './mixing.ts'
 import { PACE_POLICIES } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
 import { ProgressLog } from './progress-log.ts'
+import { RoundTrips } from './round-trips.ts'
 import { StepScaler } from './step-scaler.ts'
 import { SumTally } from './sum-tally.ts'
 import { WaitTimes } from './wait-times.ts'
@@ -155,7 +156,11 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
     publish: () => reports.publish(),
     ask: peer => void reports.exchangeReports(peer, components.training),
   })
-  const accounts = new Accounts({ ...components, self, plan, roster, waits, history, deliveries, disclosure }, run)
+  const roundTrips = new RoundTrips({ clock, ask: peer => reports.exchangeReports(peer, components.training) })
+  const accounts = new Accounts(
+    { ...components, self, plan, roster, waits, roundTrips, history, deliveries, disclosure },
+    run,
+  )
   const log = new ProgressLog({ ...components, plan, roster, accounts })
   const pacer = new Pacer(
     { ...components, plan, roster, self, waiting, isAwaitedBy: ({ report }) => common.isAwaitedBy(report) },

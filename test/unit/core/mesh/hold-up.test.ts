@@ -35,6 +35,7 @@ const VERDICTS: [title: string, sites: (Site | undefined)[], verdict: string][] 
   ['they have only just begun to', [{ ...forSites, seconds: 5 }, {}], 'processor of b'],
   ['they wait for a first step', [forSites, forSites, undefined], 'processor of c, severe'],
   ['paced sites wait for a slow one', [forNetwork, forNetwork, { speed: 5 }], 'processor of c, severe'],
+  ['the site that waits least is no slower', [forSites, { sites: 0.3 }, forSites], 'link of all, severe'],
   ['the awaited site waits too', [forSites, forSites, forSites], 'link of all, severe'],
   [
     'most find one path slow',
