@@ -14,7 +14,6 @@ import type { RunProgress } from '../progress/run-progress.ts'
 import { leastQuorum } from '../progress/start-rule.ts'
 import { assembledHash } from '../shards/hosting/assemble.ts'
 import type { Site } from '../sites/roster.ts'
-import { isHardlyAveraged } from '../sites/versions/model-version-tracker.ts'
 import { ALL_ASKED, type EndFacts, judgeResult } from './judge-result.ts'
 import { closedAccounts, type Missed, type Statement } from './missing-work.ts'
 import { concludeRefusals, type Refusals } from './refusals.ts'
@@ -128,15 +127,12 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
 }
 
 function missingOthers(member: SwarmMember, init: ConcludeInit, refusals: Refusals): MissingSite[] {
-  const { roster, history, ending } = init
+  const { roster, history } = init
   const failed = failedJoiners(roster, leastQuorum(init))
   return roster.withData.flatMap(site => {
     const lack = site.hasParticipated || (roster.isLarge && site.hasFinished) ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
-    // Where exchanges were too rare, only the final mean brings another site's work.
-    const isUnmixed = history.hasHardlyAveraged || isHardlyAveraged(site.status?.account?.unmixed)
-    const missedMean = ending.expectsMean && site.hasParticipated && !site.gone && !ending.members.includes(site.peer)
-    const refused = isRefused || (isUnmixed && missedMean) ? 'not-averaged' : undefined
+    const refused = isRefused ? 'not-averaged' : undefined
     const withoutSteps = failed.includes(site) ? 'absent' : refused
     const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : withoutSteps
     return reason ? { ...roster.named(site.peer), reason } : []

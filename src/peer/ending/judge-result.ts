@@ -1,6 +1,7 @@
 import type { MissingSite, NamedSite, RunResult } from '../../core/events/telemetry.ts'
 import type { Ending } from '../member/ending.ts'
 import type { Site } from '../sites/roster.ts'
+import { isHardlyAveraged } from '../sites/versions/model-version-tracker.ts'
 import { hasCaughtUp, lackingWork, type WorkFacts } from './missing-work.ts'
 import { type Lack, type Views, verdictOf } from './verdict.ts'
 
@@ -28,8 +29,11 @@ export function judgeResult(facts: EndFacts): Omit<RunResult, 'remedy'> {
     sites.filter(site => modelOf(site, facts) === wanted).map(({ peer, name }) => ({ peer, name }))
   const unmet = earlier?.sharedWith.filter(({ peer }) => !sites.some(site => site.peer === peer)) ?? []
   const voted = verdictOf(views, facts.watchers).filter(lack => !hasCaughtUp(lack, facts))
-  const short = lackingWork(facts).filter(({ peer }) => !voted.some(lack => lack.peer === peer))
-  const missing = [...voted, ...short].sort((a, b) => (a.peer < b.peer ? -1 : 1)).flatMap(lack => named(lack, facts))
+  const all = [...voted, ...lackingWork(facts), ...neverAveraged(facts)]
+  const missing = all
+    .filter((lack, i) => all.findIndex(({ peer }) => peer === lack.peer) === i)
+    .sort((a, b) => (a.peer < b.peer ? -1 : 1))
+    .flatMap(lack => named(lack, facts))
   return {
     model,
     finalMean: ending.isMean || (earlier?.finalMean ?? false),
@@ -39,6 +43,18 @@ export function judgeResult(facts: EndFacts): Omit<RunResult, 'remedy'> {
     refusedMean: ending.refusedMean ?? earlier?.refusedMean,
     ...(shards && { shards }),
   }
+}
+
+/** Where exchanges were too rare, only the final mean brings a site's work, so one with another model is missing. */
+function neverAveraged(facts: EndFacts): Lack[] {
+  const { sites, self, statements, ending, isDistinct, isReplicated } = facts
+  if (!isDistinct || isReplicated || !ending.expectsMean) return []
+  const own = statements.get(self.peer)?.account
+  return sites.flatMap(site => {
+    const theirs = site.report?.result?.account ?? site.status?.account
+    const isUnmixed = [own, theirs].some(account => isHardlyAveraged(account?.unmixed))
+    return isUnmixed && modelOf(site, facts) === 'other' ? { peer: site.peer, reason: 'not-averaged' } : []
+  })
 }
 
 function modelOf(site: SiteAtEnd, facts: EndFacts): 'same' | 'other' | 'unknown' | 'irrelevant' {

@@ -39,20 +39,31 @@ const said = ({ statements }: WorkFacts, by: PeerId, about: PeerId): Missed | un
 const othersOf = (peer: PeerId, { statements }: WorkFacts): HeldOut[] =>
   [...statements].flatMap(([other, { account }]) => (other !== peer && account?.heldOut) || [])
 
-/** Whether what a site trained while it was out of reach counts, which it does unless its held-out loss belies that. */
-function countsLateWork(peer: PeerId, facts: WorkFacts): boolean {
-  const account = facts.statements.get(peer)?.account
-  if (!facts.isReplicated || !account) return false
-  return !account.heldOut || !hasGainedLittle(account.heldOut, othersOf(peer, facts))
+/**
+ * Returns the median of the holders' figures on what a site has missed, since one that was cut off takes all others for
+ * absent.
+ */
+function voteOn(peer: PeerId, facts: WorkFacts): Partial<Missed> & { by?: PeerId } {
+  const votes = [...facts.statements.keys()].sort().map(by => ({ by, ...said(facts, by, peer) }))
+  return votes.sort((a, b) => (a.share ?? 0) - (b.share ?? 0))[votes.length >> 1] ?? {}
 }
 
 /**
- * Returns what a site has missed. A site that was cut off takes all others for absent, so the median of the holders'
- * figures counts.
+ * Whether what a site trained while it was out of reach counts. It does unless its held-out loss belies that. A backlog
+ * of half of the run is often worth little, so that counts only if the loss has halved.
  */
+function countsLateWork(peer: PeerId, facts: WorkFacts): boolean {
+  const account = facts.statements.get(peer)?.account
+  if (!facts.isReplicated || !account) return false
+  const { heldOut } = account
+  if (heldOut && hasGainedLittle(heldOut, othersOf(peer, facts))) return false
+  const isLong = 1 - (voteOn(peer, facts).share ?? 0) < LEAST_WORK.always
+  return !isLong || (heldOut?.first !== undefined && 2 * heldOut.loss < heldOut.first)
+}
+
+/** Returns the share of the run for which a site's work is not in the model, and why. */
 function missedBy(peer: PeerId, facts: WorkFacts): Missed | undefined {
-  const votes = [...facts.statements.keys()].sort().map(by => ({ by, ...said(facts, by, peer) }))
-  const { by, share = 0, reason } = votes.sort((a, b) => (a.share ?? 0) - (b.share ?? 0))[votes.length >> 1] ?? {}
+  const { by, share = 0, reason } = voteOn(peer, facts)
   if (!by || !reason) return undefined
   const isMutual = by !== peer && reason === 'absent' && said(facts, peer, by)?.reason === 'absent'
   // Only the site knows whether it trained on meanwhile, and whether it kept that work.
@@ -93,8 +104,9 @@ export function lackingWork(facts: WorkFacts): Lack[] {
     const { heldOut, speed = 0, unmixed: late = 0 } = statements.get(peer)?.account ?? {}
     // A fast site makes many steps between two of its partners', and its weight allows for that.
     const unmixed = SIMILAR_SPEED * speed > usual.speed && usual.unmixed <= 1 - WHOLE ? 0 : late
-    // A site that joins late has lost no work, and the model has the rest of the run to learn its data.
-    const least = reason === 'late' ? 0 : LEAST_WORK[heldOut || sharesSteps ? 'always' : 'unscored']
+    // A site that joins late has lost no work. Only gossip is so slow to learn new data that it needs scores to clear it.
+    const isUnscored = !heldOut && !sharesSteps && !(reason === 'late' && isReplicated)
+    const least = isUnscored ? LEAST_WORK.unscored : reason === 'late' ? 0 : LEAST_WORK.always
     if (1 - share < least) return { peer, reason }
     // Sites that averaged often have outvoted one that hardly did, which its loss on the classes that they share may hide.
     if (!isReplicated && isHardlyAveraged(unmixed) && unmixed > 2 * usual.unmixed)

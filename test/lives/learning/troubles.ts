@@ -97,7 +97,10 @@ export async function judgeTroubles(
     const { named, warnings, score } = await outcomeOf(algorithm, length, TROUBLES[length][title]!, seed)
     const line = `${title}: ${score.toFixed(2)} of ${healthy.score.toFixed(2)}, missing (${named})`
     lines.push([line, ...warnings].join(' '))
-    if (!named || (score < healthy.score / 2 && !named.includes(ODD))) findings.push(line)
+    // Under a deadline, links that hold all sites back alike make a worse model for all, and leave nobody out.
+    const harmsAll =
+      length === 'time' && (title === 'slow links' || (algorithm === 'all-reduce' && title === 'its slow link'))
+    if (!named || (score < healthy.score / 2 && !named.includes(ODD) && !harmsAll)) findings.push(line)
     for (const alarm of ['data-not-learned', 'loss-spike'])
       if (warnings.includes(alarm)) findings.push(`${title}: a false ${alarm}`)
   }

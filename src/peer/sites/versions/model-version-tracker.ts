@@ -164,7 +164,8 @@ export class ModelVersionTracker {
       const all = this.#missed.get(peer)
       // A site that has stopped is out at the very end, which `lackOf` judges.
       const gap = latest?.reason !== 'stopped-early' && lengthOf(latest) > lengthOf(all) ? latest : all
-      if (!gap || peer === this.#c.self) return []
+      // Sites that train freely have no common beginning to be late for.
+      if (!gap || peer === this.#c.self || (gap.reason === 'late' && this.#c.plan.pace.mode === 'free')) return []
       const share = Math.min(1, lengthOf(gap) / this.#position)
       return share > MISSED.share && !this.#isBrief(gap)
         ? { peer, share: Math.round(100 * share) / 100, reason: gap.reason }
@@ -192,6 +193,13 @@ export class ModelVersionTracker {
     // averaging to catch up.
     const factor = this.unshared === undefined ? 2 : plan.pace.mode === 'deadline' ? 1 / 3 : 1
     return late > factor * Math.max(UNCOUNTED, MISSED.share * plan.stepsPerRun) && late * plan.stepMs > PROMPT_MS
+  }
+
+  /** The share of a run with a deadline that passed between a site's last heartbeat and the finding that it is away. */
+  #unnoticed({ awaySince, seenAt }: Site): number {
+    const { plan, roster } = this.#c
+    if (plan.pace.mode !== 'deadline' || roster.isLarge || awaySince === undefined) return 0
+    return Math.max(0, awaySince - seenAt) / (plan.stepMs * plan.stepsPerRun) || 0
   }
 
   get #position(): number {
@@ -238,7 +246,13 @@ export class ModelVersionTracker {
       entry.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
       if (reason === 'stopped-early') continue
       const all = this.#missed.get(site.peer) ?? { from: 0, to: 0, steps: 0, reason }
-      remember(this.#missed, site.peer, { ...all, to: all.to + to - from, steps: all.steps + 1 }, MOST_AUTHORS)
+      const unnoticed = gap?.to === from ? 0 : this.#unnoticed(site)
+      remember(
+        this.#missed,
+        site.peer,
+        { ...all, to: all.to + unnoticed + to - from, steps: all.steps + 1 },
+        MOST_AUTHORS,
+      )
     }
   }
 

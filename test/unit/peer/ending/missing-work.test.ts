@@ -31,14 +31,16 @@ const CASES: [title: string, facts: Case, reason: MissingReason | undefined][] =
   ['that lacks some work, and is served worse', { missed: 0.2, loss: 1 }, 'apart'],
   ['that lacks some work, and is served as well', { missed: 0.4, loss: 0.5 }, undefined],
   ['that lacks much work, and has no scores', { missed: 0.4 }, 'apart'],
-  ['that came late, and has no scores', { missed: 0.55, reason: 'late' }, undefined],
+  ['that came late, and has no scores', { missed: 0.3, reason: 'late' }, 'late'],
+  ['that came late to a shared model', { missed: 0.55, lost: 0.55, reason: 'late', isReplicated: true }, undefined],
   ['that came late, and is served worse', { missed: 0.3, reason: 'late', loss: 1 }, 'late'],
   ['that came late to summed gradients', { missed: 0.3, reason: 'late', loss: 1, sharesSteps: true }, undefined],
   ['that averaged rarely, and is served worse', { unmixed: 0.5, loss: 1 }, 'not-averaged'],
   ['that alone hardly averaged, however low its loss', { unmixed: 0.9, loss: 0.4 }, 'not-averaged'],
   ['that only outpaced its partners', { unmixed: 0.9, loss: 1, speed: 20 }, undefined],
   ['whose backlog has arrived', { missed: 0.6, loss: 1, isReplicated: true }, undefined],
-  ['whose backlog has taught nothing', { missed: 0.6, loss: 2.3, isReplicated: true }, 'apart'],
+  ['whose long backlog has taught little', { missed: 0.6, loss: 1.3, isReplicated: true }, 'apart'],
+  ['whose backlog has taught nothing', { missed: 0.3, loss: 2.3, isReplicated: true }, 'apart'],
   ['that has given its backlog up', { missed: 0.6, lost: 0.6, loss: 0.3, isReplicated: true }, 'apart'],
 ]
 
@@ -48,7 +50,7 @@ for (const [title, facts, reason] of CASES)
   })
 
 test('only work that was made and kept can make up for an absence', t => {
-  const clears = (facts: Case) => hasCaughtUp({ peer: 'd', reason: 'apart' }, factsOf({ missed: 0.6, ...facts }))
+  const clears = (facts: Case) => hasCaughtUp({ peer: 'd', reason: 'apart' }, factsOf({ missed: 0.3, ...facts }))
   t.deepEqual([{ isReplicated: true }, { isReplicated: true, lost: 0.1 }, {}].map(clears), [true, false, false])
 })
 
