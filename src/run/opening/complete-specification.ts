@@ -92,7 +92,7 @@ export interface FounderMachine extends Omit<OwnData, 'compute' | 'signal'>, Pic
   /** Whether no other peer starts the same run by itself, so that its id may be random. */
   isUnique?: boolean
   /** Who may get the run's model. */
-  sharedWith?: SharedWith
+  sharedWith: SharedWith
 }
 
 export interface CompletedRun {
