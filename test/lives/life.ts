@@ -17,8 +17,6 @@ interface Site {
   makes?: number
   /** Makes the run weigh sites by their examples. Never drawn. */
   examples?: number
-  /** The factor by which its training loss falls in a step. Never drawn. @default 1 */
-  learns?: number
   /** Whether it has validation data. */
   validates?: boolean
   /** Its stage or expert, and whether it may leave that stage for one without a host. */

@@ -81,7 +81,7 @@ export class Machine {
     const [play, site] = [this.#play, this.#site]
     const { life, specification } = play
     const { split, ballast, isBusy, hasDeadline } = life
-    const { step: seconds, plans = life.length, validates, examples, learns } = life.sites[site]!
+    const { step: seconds, plans = life.length, validates, examples } = life.sites[site]!
     const onTrained = (shard: string, age: number): void => void this.trained.push({ at: play.now, shard, age })
     if (split) return shardTrainer({ clock, split, part: this.part, seconds, onTrained })
     const [values, optimizer] = [startingModel(ballast), structuredClone(this.#savedOptimizer)]
@@ -95,7 +95,6 @@ export class Machine {
       meetsNaN: () => this.due.delete('nan'),
       isEmpty: () => this.due.delete('empty'),
       examples,
-      learns,
       reloads: () => this.due.delete('reload'),
       stepsPerMark: Math.ceil(hasDeadline ? (4 * play.slowestStep) / seconds : 4),
       steps: hasDeadline ? undefined : plans || undefined,

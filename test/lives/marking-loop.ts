@@ -55,8 +55,6 @@ interface LoopInit {
   meetsNaN(): boolean
   isEmpty(): boolean
   examples: number | undefined
-  /** See `Site.learns`. */
-  learns: number | undefined
   /** Whether it loads the starting model now. */
   reloads(): boolean
 }
@@ -138,7 +136,7 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
         await averageGradient?.(gradient)
         if (averageGradient) init.onAveraged(gradient)
         update()
-        onStep({ step, loss: (init.learns ?? 1) ** step, tokens: 1, stepMs: 1000 * init.seconds })
+        onStep({ step, loss: 1, tokens: 1, stepMs: 1000 * init.seconds })
       }
     },
   }
