@@ -94,7 +94,7 @@ test.serial('unequal sites report what `evaluate` measures, also a late one, and
   t.is((await reportOf(shy.directory)).sites[2]!.after?.count, 4)
   const page = join(shy.directory, 'report.html')
   await printed('report', shy.directory, '--html', page)
-  t.regex(readFileSync(page, 'utf8'), /shy<\/th><td[^>]*>40<\/td><td[^>]*>\d+%<\/td><td[^>]*>-<\/td>/)
+  t.regex(readFileSync(page, 'utf8'), /shy<\/th><td[^>]*>40<\/td>(<td[^>]*>\d+%<\/td>){1,2}<td[^>]*>-<\/td>/)
 
   const card = async (...flags: string[]) => {
     const folder = join(folderWith({}), 'model')

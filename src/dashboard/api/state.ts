@@ -1,8 +1,6 @@
-import type { Account } from '../../core/events/account.ts'
 import type { DataUnit } from '../../core/events/data-unit.ts'
 import type { ExchangeCounts } from '../../core/events/exchange-counts.ts'
-import type { Cost, DeliveryEvent, ExchangeOutcome, StateEvent } from '../../core/events/telemetry.ts'
-import type { HoldUp } from '../../core/mesh/hold-up.ts'
+import type { AccountEvent, Cost, DeliveryEvent, ExchangeOutcome, StateEvent } from '../../core/events/telemetry.ts'
 import type { Alert } from './alert.ts'
 import type { Health } from './health.ts'
 import type { Overview } from './overview.ts'
@@ -49,7 +47,7 @@ interface WaitingShares {
 
 export interface PeerState {
   /** What the peer reports of its time, its work and its held-out loss; absent before its first step. */
-  account?: Account
+  account?: AccountEvent['account']
   /** A sentence on whether the model overfitted, and whether best/ holds a clearly better one. */
   modelNote?: string
   sites?: SitesState
@@ -188,8 +186,8 @@ export interface Totals {
   meanTokensPerSecond?: number
   /** The peer that holds the others up; null if their speeds are similar, and absent if they cannot be compared. */
   slowest?: SlowestPeer | null
-  /** What the peers wait for, if anything. `text` and `remedy` are sentences for people. */
-  holdUp?: HoldUp & { text: string; remedy: string }
+  /** What the peers wait for, if anything. */
+  holdUp?: HoldUpState
   /** The training loss and, in the next field, the validation loss, as means over the peers. Scores of the starting model count only while there are no others. */
   loss: number | null
   validationLoss: number | null
@@ -220,6 +218,19 @@ export interface Totals {
   /** The cost of the peers whose cost is known. */
   cost: Cost | null
   warnings: number
+}
+
+interface HoldUpState {
+  cause: 'processor' | 'link'
+  /** The peer whose processor or link it is; null if no link stands out. */
+  site: { id: string; name: string } | null
+  /** The largest share of its time that a peer waits. */
+  waiting: number
+  /** Whether a peer has mostly waited, and for long enough to act on it. */
+  isSevere: boolean
+  /** The hold-up and its remedy, as sentences for people. */
+  text: string
+  remedy: string
 }
 
 export interface SlowestPeer {

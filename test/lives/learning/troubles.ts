@@ -21,7 +21,7 @@ interface Trouble {
 }
 
 /** A run of steps waits a minute for an absent site, so only a longer outage costs it anything. */
-export const TROUBLES: Record<'time' | 'steps', Record<string, Trouble>> = {
+const TROUBLES: Record<'time' | 'steps', Record<string, Trouble>> = {
   time: {
     'an early outage': { outages: [[3, 28]] },
     'a late outage': { outages: [[20, 42]] },
