@@ -103,14 +103,15 @@ export function lackingWork(facts: WorkFacts): Lack[] {
     const { share = 0, reason = 'not-averaged' } = missedBy(peer, facts) ?? {}
     const { heldOut, speed = 0, unmixed: late = 0 } = statements.get(peer)?.account ?? {}
     // A fast site makes many steps between two of its partners', and its weight allows for that.
-    const unmixed = SIMILAR_SPEED * speed > usual.speed && usual.unmixed <= 1 - WHOLE ? 0 : late
+    const isFast = SIMILAR_SPEED * speed > usual.speed && !isHardlyAveraged(usual.unmixed)
+    // Random partners leave some work overdue on any link.
+    const unmixed = isHardlyAveraged(late) && !isFast ? late : 0
     // A site that joins late has lost no work. Only gossip is so slow to learn new data that it needs scores to clear it.
     const isUnscored = !heldOut && !sharesSteps && !(reason === 'late' && isReplicated)
     const least = isUnscored ? LEAST_WORK.unscored : reason === 'late' ? 0 : LEAST_WORK.always
     if (1 - share < least) return { peer, reason }
     // Sites that averaged often have outvoted one that hardly did, which its loss on the classes that they share may hide.
-    if (!isReplicated && isHardlyAveraged(unmixed) && unmixed > 2 * usual.unmixed)
-      return { peer, reason: 'not-averaged' }
+    if (!isReplicated && unmixed > 2 * usual.unmixed) return { peer, reason: 'not-averaged' }
     if (!heldOut || sharesSteps || 1 - share - unmixed >= WHOLE) return []
     // The others' losses may have suffered too, so one that ends above the starting model's counts as well.
     const isUntaught = 1 - share < WHOLE && heldOut.loss > (heldOut.first ?? Infinity)
