@@ -2,6 +2,7 @@
 import { CORPUS_PARTITIONS } from '../../compute/data/partitions/peer-partition.ts'
 import { defaultCopyShare, SHARED_UNITS } from '../../compute/models/expert-settings.ts'
 import { hasSiteExperts, mixtureOf, transformerOf } from '../../compute/models/registry.ts'
+import { moments } from '../../compute/optim/adamw.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
 import { defaultAveraging } from './default-algorithm.ts'
@@ -182,7 +183,9 @@ export const DEFAULTS: readonly DefaultRule[] = [
   {
     stage: 'file',
     key: 'optimizer.beta1',
-    value: ({ model, optimizer }) => when(hasFrozenA(model) && optimizer.kind !== 'sgd', PRIVATE_MOMENTUM),
+    // Naming the usual value too keeps it out of the file of `murmur init`, where it would bar a later rule.
+    value: ({ model, optimizer }) =>
+      when(optimizer.kind !== 'sgd', hasFrozenA(model) ? PRIVATE_MOMENTUM : moments.beta1.parse(undefined)),
   },
   {
     stage: 'file',

@@ -137,7 +137,7 @@ test('heartbeats of another version stop a peer if its introducer sends them, an
   t.like(events, [{ reason: 'protocol-mismatch' }, undefined])
   t.false(watch.incompatible.aborted)
   validators[0]!('founder', Buffer.from('{"version":9}'))
-  t.regex(watch.incompatible.reason.message, /heartbeat\/9, this peer heartbeat\/2/)
+  t.regex(watch.incompatible.reason.message, /heartbeat\/9, this peer heartbeat\/3/)
 })
 
 test('an inviter with another run protocol is not taken for a bootstrap node', async t => {

@@ -12,6 +12,7 @@ test('the time left includes the ending, ignores one wait, and expects those tha
     clock: { now: () => now },
     telemetry: { record },
     plan,
+    accounts: {},
   } as never)
   const pass = (times: number, done: number): number => {
     for (let i = 0; i < times; i++) {
