@@ -79,9 +79,10 @@ for (const [i, line] of lines.entries()) {
     test.serial(`${recorded.name}: a new run differs in ${CHANGED[recorded.name] || 'nothing'}`, async t => {
       const stored = await begin(recorded, `new${i}`)
       const keys = changesBetween(parse(recorded.stored), parse(stored)).map(({ key }) => key)
+      t.is(parse(stored).evaluation.every, undefined, 'a new run leaves it to the default')
       t.is(
         keys
-          .filter(key => key !== 'version')
+          .filter(key => key !== 'version' && key !== 'evaluation.every')
           .toSorted()
           .join(' '),
         CHANGED[recorded.name]!,
