@@ -92,7 +92,7 @@ function notableOf(report: RunReport, self: string | null | undefined): ReportTa
   const reasons = Object.entries({
     'this site': sites.filter(({ id }) => id === self),
     'highest loss': ranked,
-    'got worse': ranked.filter(decline).sort((a, b) => lossChange(b)! - lossChange(a)!),
+    'got worse': ranked.filter(site => decline(site, report)).sort((a, b) => lossChange(b)! - lossChange(a)!),
     'data missing': sites.filter(({ missing }) => missing),
     'other model': sites.filter(({ otherModel }) => otherModel),
     'lowest loss': ranked.slice(-1),

@@ -157,9 +157,12 @@ export function overallText({ sites }: RunReport): string | undefined {
 
 const hasFew = ({ after }: ReportedSite): boolean => (after?.count ?? FEW) < FEW
 
-/** Says how a site got worse; undefined if it did not. */
-export function decline({ before, after }: ReportedSite): string | undefined {
-  if (!before || !after) return undefined
+/** Says how a site got worse; undefined if it did not. The final model's scores show that only if the run delivers it. */
+export function decline(
+  { before, after }: ReportedSite,
+  { bestModel }: Pick<RunReport, 'bestModel'>,
+): string | undefined {
+  if (!before || !after || bestModel) return undefined
   if (isExactMatchTelling(before) && (after.exactMatch ?? 1) < (before.exactMatch ?? 0))
     return `exact match fell from ${exactText(before)} to ${exactText(after)}`
   if (after.loss - before.loss > NOISE * Math.abs(before.loss))
@@ -194,7 +197,8 @@ const INCIDENT_WORDS: Record<Incident['kind'], string> = {
   rollback: 'The organizer rolled the model back',
 }
 
-function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
+function notesOf(report: RunReport & { omitted?: number }): string[] {
+  const { sites, shards, stoppedAt, stoppedBy, omitted = 0 } = report
   const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
     sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
   /** Returns a sentence for each site, or one for all where a large swarm has several. */
@@ -208,7 +212,9 @@ function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport
   return [
     ...shardNotes(shards),
     ...each(
-      site => decline(site) && `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site)}.`,
+      site =>
+        decline(site, report) &&
+        `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site, report)}.`,
       names => `The scores got worse at ${names}.`,
     ),
     ...about(

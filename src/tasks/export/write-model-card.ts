@@ -141,7 +141,7 @@ function evaluation(report: RunReport, siteNames: boolean): string[] {
   }
   const { titles, rows } = reportTable({ ...report, sites: [...(siteNames ? sites : []), total] })
   const caveats = {
-    'Sites that got worse': measured.filter(decline),
+    'Sites that got worse': measured.filter(site => decline(site, report)),
     'Sites whose data the model may lack': sites.filter(({ missing }) => missing),
     'Sites that measured "before" on a partly trained model': measured.filter(({ measuredLate }) => measuredLate),
   }

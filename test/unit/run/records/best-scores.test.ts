@@ -54,6 +54,13 @@ test('a report that is passed on names the delivered model, without the losses t
   t.notRegex(table, /1\.[05]00/)
 })
 
+test('a site is not said to have got worse by a final model that the run does not deliver', t => {
+  const sites = [site({}, { after: { loss: 4, exactMatch: null, count: null, metrics: {} } })]
+  const report = { model: 'f', stoppedAt: null, sites }
+  t.regex(reportTable(report).notes.join(), /a got worse/)
+  t.notRegex(reportTable({ ...report, bestModel: MODEL }).notes.join(), /got worse/)
+})
+
 test('a model that has gained nothing since the start wins only beyond chance', t => {
   const noise = (tokens: number) => lossNoise({ loss: 0.3, tokens, metrics: {} })
   const start = { isStart: true, loss: 0.01, finalLoss: 0.3 } as const
