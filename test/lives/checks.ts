@@ -31,6 +31,7 @@ const OF_LINKS: string[] = ['link-limited'] satisfies WarningReason[]
 const stepsOf = (marks: readonly Mark[]): number => marks.reduce((sum, { steps }) => sum + steps, 0)
 const holds = (model: Float32Array, mark: Mark): boolean => weightIn(model, mark) > 0.002
 const heldBy = (play: Play, model: Float32Array): Mark[] => play.marks.filter(mark => holds(model, mark))
+const hasSlowLink = ({ up, down, latency }: Life['sites'][string]): boolean => Boolean(up ?? down ?? latency)
 const areEqual = (a: Float32Array, b: Float32Array): boolean => a.every((value, i) => value === b[i])
 
 /** A short run may end while sites are away. They then have nobody to agree with. */
@@ -85,9 +86,15 @@ const CHECKS: Record<string, Check> = {
     const [witness] = steady
     if (!witness) return
     const named = namedBy(witness)
+    // A deadline does not wait for slow links, which can cost even a steady site most of its work.
+    const { hasDeadline, algorithm, sites } = play.life
+    const racesLinks = hasDeadline && algorithm !== 'sparse' && Object.values(sites).some(hasSlowLink)
+    const lacks = play.all('result', witness).at(-1)?.missing ?? []
+    const isHeldBack = (id: string): boolean =>
+      racesLinks && lacks.some(({ peer, reason }) => peer === id && reason === 'not-averaged')
     for (const id of steady) {
       if (namedBy(id) !== named) yield `${id} misses (${namedBy(id)}), and ${witness} (${named})`
-      if (named.includes(id)) yield `${id} is called missing, though it was always with the majority`
+      if (named.includes(id) && !isHeldBack(id)) yield `${id} is called missing, though it was always with the majority`
     }
     const steps = (from: number, to = Infinity): number =>
       play.all('step', witness).filter(({ at }) => at > from && at < to).length
