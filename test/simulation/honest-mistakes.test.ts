@@ -165,5 +165,5 @@ test.serial('a site that hardly averages, and loses in the final mean what it ha
   const run = await trainLoops(sites, { time: 20, 'averaging.algorithm': 'pairwise', 'averaging.every': 20 })
   for (const id of 'ag') t.like(run.result(id).missing, [{ peer: 'g', reason: 'not-averaged' }])
   t.regex(run.result('a').remedy!, /averaging\.algorithm=sparse/)
-  t.regex(run.said('g', 'model-worse')[0]!.message, /could not average with the others/)
+  t.regex(run.said('g', 'model-worse')[0]!.message, /could not average enough with the others/)
 })

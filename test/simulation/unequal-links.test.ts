@@ -41,9 +41,14 @@ test('after an outage on a busy link, a site is back within seconds, and its dig
 
 for (const algorithm of ['pairwise', 'fragments']) {
   test(`under ${algorithm}, a site that the rest of the run cannot bring back is listed as missing`, async t => {
-    const run = await train(8, { c: { apart: [15, 55] } }, { ...TIMED, averaging: { algorithm } })
+    const run = await train(8, { c: { apart: [15, 55] } }, { ...TIMED, averaging: { algorithm, every: 'auto' } })
     t.log(run.accuracy.a, run.warnings('c'))
-    for (const id of 'abc') t.like(run.result(id).missing, [{ peer: 'c' }])
+    // These links are too slow for gossip, so the model lacks most of the other sites' digits too.
+    t.true(run.accuracy.a! < 0.3)
+    for (const id of 'abc') {
+      t.like(run.result(id).missing, [{ peer: 'a', reason: 'not-averaged' }, { peer: 'b' }, { peer: 'c' }])
+      t.regex(run.result(id).remedy!, /Slow links .*averaging\.algorithm=sparse/)
+    }
   })
 }
 

@@ -36,6 +36,12 @@ export interface HoldUp {
 export const waitedShare = (account: Account | undefined): number =>
   account ? Math.min(1, account.sites + account.network) : 0
 
+/** Whether a site has mostly waited, and for long enough to act on it. @param excused a share that does not count */
+export function hasMostlyWaited(account: Account | undefined, excused = 0): boolean {
+  const waited = waitedShare(account) - excused
+  return waited > WAITING.mostly && waited * account!.seconds >= LEAST_SECONDS
+}
+
 /**
  * Finds what sets the pace of these sites, in any order. The site that is waited for may only seem slow, because its
  * news is late. So a processor is blamed only if its own site hardly waits, or waits little and computes slowly.
@@ -45,7 +51,7 @@ export function holdUpOf(given: readonly AccountedSite[]): HoldUp | undefined {
   const [busiest, idlest] = [sites[0], sites.at(-1)]
   if (!busiest || !idlest) return undefined
   const waiting = waitedShare(idlest.account)
-  const isSevere = waiting > WAITING.mostly && waiting * idlest.account!.seconds >= LEAST_SECONDS
+  const isSevere = hasMostlyWaited(idlest.account)
   const found = (cause: HoldUp['cause'], site: AccountedSite | undefined): HoldUp => ({
     cause,
     site: site ? { id: site.id, name: site.name } : null,

@@ -7,15 +7,17 @@ import { hasSites } from '../../run/specification/sites.ts'
 import { shareable } from '../disclosure/disclosure.ts'
 import { hashOf } from '../member/common-model.ts'
 import type { Ending } from '../member/ending.ts'
+import { rulesOf } from '../member/rules.ts'
 import { MOST_LISTED } from '../member/site-report.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../member/swarm-member.ts'
 import { isLeftOut } from '../member/vitals.ts'
+import { hasAutomaticPeriod } from '../progress/mixing.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import { leastQuorum } from '../progress/start-rule.ts'
 import { assembledHash } from '../shards/hosting/assemble.ts'
 import type { Site } from '../sites/roster.ts'
 import { ALL_ASKED, type EndFacts, judgeResult } from './judge-result.ts'
-import { closedAccounts, type Missed, type Statement } from './missing-work.ts'
+import { closedAccounts, heldBackByLinks, type Missed, type Statement, type WorkFacts } from './missing-work.ts'
 import { concludeRefusals, type Refusals } from './refusals.ts'
 import { remedyFor } from './remedy.ts'
 import { aloneText, failedJoiners, missingPathsText } from './shortfalls.ts'
@@ -29,7 +31,7 @@ const QUIET_MS = 30_000
 
 interface ConcludeInit
   extends Pick<SwarmMemberInit, 'specification' | 'name'>,
-    Pick<RunProgress, 'plan' | 'pace' | 'roster' | 'reports' | 'ownReport' | 'outcome'>,
+    Pick<RunProgress, 'plan' | 'pace' | 'roster' | 'reports' | 'ownReport' | 'outcome' | 'earlyEnd'>,
     Pick<RunProgress, 'common' | 'history' | 'comparison' | 'deliveries' | 'accounts' | 'ownProgress'> {
   ending: Ending
   quorum?: number | undefined
@@ -73,7 +75,12 @@ export async function conclude(
     statements.set(peer, report.result)
     if (hasSites(pace)) views.set(peer, report.result.missing)
   }
-  const work = { statements, isReplicated: common.isReplicated, sharesSteps: common.sharesSteps }
+  const work = {
+    statements,
+    isReplicated: common.isReplicated,
+    sharesSteps: common.sharesSteps,
+    linksCost: linksCostOf(init),
+  }
   init.accounts.closed = closedAccounts(work)
   const sites = roster.sites.map(site => ({
     ...site,
@@ -93,6 +100,15 @@ export async function conclude(
   return result
 }
 
+function linksCostOf({ specification, pace, common, earlyEnd }: ConcludeInit): WorkFacts['linksCost'] {
+  // A run that was stopped early did not lack time.
+  const isAtDeadline = pace.mode === 'deadline' && earlyEnd.stoppedAt === undefined
+  if (!isAtDeadline || pace.sites === 'replaceable' || common.isReplicated) return undefined
+  // A budget of tokens is spent however long the sites wait, and a period that the user has set is no fault of the links.
+  if (common.hasAveragingRounds) return specification.time === undefined ? undefined : 'steps'
+  return hasAutomaticPeriod(specification) ? 'exchanges' : undefined
+}
+
 function remedyOf(found: Omit<RunResult, 'remedy'>, { membership }: SwarmMember, init: Concluded): string | null {
   const { roster, comparison, accounts, ending, self } = init
   const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
@@ -102,8 +118,9 @@ function remedyOf(found: Omit<RunResult, 'remedy'>, { membership }: SwarmMember,
   const missing = found.missing.filter(isLost)
   const holders = [...accounts.closed].map(([id, account]) => ({ id, name: roster.named(id).name, account }))
   const data = accounts.judgeData(holders.filter(({ id }) => !found.missing.some(({ peer }) => peer === id)))
+  const links = heldBackByLinks(init).length > 0 ? rulesOf(init.specification) : undefined
   const advice =
-    comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing }, { ...init, quorum }) ?? data ?? null
+    comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing }, { ...init, quorum, links }) ?? data ?? null
   return advice && partitionText(init) + advice
 }
 

@@ -4,7 +4,7 @@ import type { Account, HeldOut } from '../../core/events/account.ts'
 import type { MissingReason } from '../../core/events/run-report.ts'
 import { lowerMedian } from '../../core/math/median.ts'
 import { hasGainedLittle, isServedWorse, WHOLE } from '../../core/mesh/held-out.ts'
-import { SIMILAR_SPEED } from '../../core/mesh/hold-up.ts'
+import { hasMostlyWaited, SIMILAR_SPEED } from '../../core/mesh/hold-up.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { isHardlyAveraged, MISSED } from '../sites/versions/model-version-tracker.ts'
 import type { Lack } from './verdict.ts'
@@ -31,6 +31,11 @@ export interface WorkFacts {
   isReplicated: boolean
   /** Whether gradients are summed, which learns a site's data soon after it has come back. */
   sharesSteps: boolean
+  /**
+   * What slow links cost a run that ends at a deadline: the steps for which synchronous sites have no time left, or the
+   * exchanges that gossip does not wait for. Absent if they cost neither.
+   */
+  linksCost?: 'steps' | 'exchanges' | undefined
 }
 
 const said = ({ statements }: WorkFacts, by: PeerId, about: PeerId): Missed | undefined =>
@@ -87,6 +92,29 @@ export function hasCaughtUp({ peer, reason }: Lack, facts: WorkFacts): boolean {
   return ['absent', 'apart'].includes(reason) && hasTrainedOn && countsLateWork(peer, facts)
 }
 
+/** Whether a site is overdue only because it makes many steps between two of a partner's, which its weight allows for. */
+const outpaces = (speed: number, partner: Pick<Account, 'speed' | 'unmixed'>): boolean =>
+  SIMILAR_SPEED * speed > partner.speed && !isHardlyAveraged(partner.unmixed)
+
+/**
+ * Returns the sites that slow links have kept from making, or from passing on, most of their work before the deadline.
+ * They may be all sites: the model then learns a rare class last, and no held-out loss stands out.
+ */
+export function heldBackByLinks({ statements, linksCost }: WorkFacts): PeerId[] {
+  const sites = [...statements].flatMap(([peer, { account }]) => (account ? { peer, ...account } : []))
+  if (!linksCost || sites.length < 2) return []
+  if (linksCost === 'exchanges') {
+    const slowest = sites.reduce((a, b) => (b.speed < a.speed || (b.speed === a.speed && b.peer < a.peer) ? b : a))
+    return sites.flatMap(({ peer, speed, unmixed }) =>
+      isHardlyAveraged(unmixed) && !outpaces(speed, slowest) ? peer : [],
+    )
+  }
+  // A slow processor would keep its own site busy, and the wait for an absent site says nothing about links.
+  const missed = [...statements.values()].flatMap(({ missed = [] }) => missed)
+  const absence = missed.reduce((most, { share, reason }) => (reason === 'absent' ? Math.max(most, share) : most), 0)
+  return sites.every(site => hasMostlyWaited(site, absence)) ? sites.map(({ peer }) => peer) : []
+}
+
 /**
  * Returns the sites of whose work too little is in the model. How much is enough depends on the data, so where only a
  * part is lacking, the held-out scores decide. They never name a site whose work is whole.
@@ -98,18 +126,18 @@ export function lackingWork(facts: WorkFacts): Lack[] {
     unmixed: lowerMedian(accounts.map(({ unmixed = 0 }) => unmixed)),
     speed: lowerMedian(accounts.map(({ speed }) => speed)),
   }
+  const heldBack = new Set(heldBackByLinks(facts))
   const subjects = [...statements].flatMap(([by, { missed = [] }]) => [by, ...missed.map(({ peer }) => peer)])
   return [...new Set(subjects)].sort().flatMap((peer): Lack | [] => {
     const { share = 0, reason = 'not-averaged' } = missedBy(peer, facts) ?? {}
     const { heldOut, speed = 0, unmixed: late = 0 } = statements.get(peer)?.account ?? {}
-    // A fast site makes many steps between two of its partners', and its weight allows for that.
-    const isFast = SIMILAR_SPEED * speed > usual.speed && !isHardlyAveraged(usual.unmixed)
     // Random partners leave some work overdue on any link.
-    const unmixed = isHardlyAveraged(late) && !isFast ? late : 0
+    const unmixed = isHardlyAveraged(late) && !outpaces(speed, usual) ? late : 0
     // A site that joins late has lost no work. Only gossip is so slow to learn new data that it needs scores to clear it.
     const isUnscored = !heldOut && !sharesSteps && !(reason === 'late' && isReplicated)
     const least = isUnscored ? LEAST_WORK.unscored : reason === 'late' ? 0 : LEAST_WORK.always
     if (1 - share < least) return { peer, reason }
+    if (heldBack.has(peer)) return { peer, reason: 'not-averaged' }
     // Sites that averaged often have outvoted one that hardly did, which its loss on the classes that they share may hide.
     if (!isReplicated && unmixed > 2 * usual.unmixed) return { peer, reason: 'not-averaged' }
     if (!heldOut || sharesSteps || 1 - share - unmixed >= WHOLE) return []

@@ -13,6 +13,8 @@ interface RemedyInit {
   /** The largest `--wait-for` of any site. */
   quorum?: number
   refusals?: Refusals
+  /** Present if slow links have cost sites most of their work before the deadline. */
+  links?: { isMasked: boolean } | undefined
 }
 
 /**
@@ -21,7 +23,7 @@ interface RemedyInit {
  */
 export function remedyFor(
   { missing, notSharedWith, sharedWith, refusedMean, shards }: Omit<RunResult, 'remedy'>,
-  { plan, ending, specification, quorum = 1, refusals }: RemedyInit,
+  { plan, ending, specification, quorum = 1, refusals, links }: RemedyInit,
 ): string | null {
   const sites = 1 + sharedWith.length + notSharedWith.length
   const option = (flag: string): string => (plan.isOwnLoop ? `${flag.replace('-', '_')}=` : `--${flag}`)
@@ -29,13 +31,15 @@ export function remedyFor(
   const lacksPlan = plan.isOwnLoop && plan.pace.sites !== 'needed'
   const returning =
     plan.pace.mode === 'paced' ? `bring a site back sooner or raise ${option('linger')}` : 'keep every site running'
+  const lessTraffic = links?.isMasked ? 'larger batches' : 'averaging.algorithm=sparse'
+  const forDeadline = links ? `use ${lessTraffic} or a length in steps` : SLOW_LINKS
   const cures: Partial<Record<MissingReason, string>> = {
     late: together ? `pass ${together}` : 'start all sites at about the same time',
     absent: returning,
     apart: 'keep the sites connected',
     slow: 'give the slow site smaller batches or a faster machine',
     'stopped-early': 'let every site train to the end',
-    'not-averaged': refusals?.cure ?? (plan.pace.mode === 'deadline' ? SLOW_LINKS : undefined),
+    'not-averaged': refusals?.cure ?? (plan.pace.mode === 'deadline' ? forDeadline : undefined),
   }
   const lacking = shards?.find(({ hash }) => hash === null)
   if (lacking)
@@ -46,7 +50,9 @@ export function remedyFor(
     const wanted = new Set(missing.map(({ reason }) => cures[reason] ?? "compare the sites' data and settings"))
     if (lacksPlan)
       return `To include every site, train again with total_steps= ${together ? `and ${together} ` : ''}at each of them.`
-    return `To include every site, ${[again, ...wanted].join(', and ')}.`
+    const cause =
+      links && !refusals?.cure ? 'Slow links left too little time to train together before the deadline. ' : ''
+    return `${cause}To include every site, ${[again, ...wanted].join(', and ')}.`
   }
   if (notSharedWith.length === 0 || !ending.expectsMean) return null
   if (lacksPlan) return 'To finish together, pass total_steps= at every site.'

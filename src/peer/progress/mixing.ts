@@ -19,6 +19,10 @@ const LARGE = { values: 2 ** 25, steps: 10 }
 /** Further exchanges still help a little. They are worth waiting for if each takes fewer milliseconds than this. */
 const COSTLY_MS = 100
 
+/** Whether averaging follows its automatic period. It is false where the user has set a period or a budget. */
+export const hasAutomaticPeriod = ({ averaging }: RunSpecification): boolean =>
+  'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
+
 interface MixingComponents {
   clock: Clock
   telemetry: Telemetry
@@ -37,7 +41,6 @@ interface MixingComponents {
 export class Mixing {
   isWaiting = false
   readonly #c: MixingComponents
-  /** Whether averaging follows its automatic period. It is false where the user has set a period or a budget. */
   readonly #isAutomatic: boolean
   readonly #mixesShards: boolean
   readonly #notice: PaceNotice
@@ -50,8 +53,7 @@ export class Mixing {
     this.#c = components
     this.#notice = new PaceNotice(components, init)
     this.#mixesShards = rulesOf({ averaging }).mixesShards
-    this.#isAutomatic =
-      'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
+    this.#isAutomatic = hasAutomaticPeriod(init.specification)
   }
 
   /**

@@ -9,7 +9,7 @@ export const REASONS: Record<MissingSite['reason'], string> = {
   late: 'joined too late to count',
   slow: 'fell too far behind',
   'stopped-early': 'finished long before the others',
-  'not-averaged': 'could not average with the others',
+  'not-averaged': 'could not average enough with the others',
   apart: 'was cut off from other sites',
   left: 'left the run',
   removed: 'was removed',

@@ -75,12 +75,11 @@ async function outcomeOf(
     ...(life.hasDeadline && { steps: undefined, time: SECONDS }),
   }
   const play = await new Play(life, workloadOf(combination, task, undefined, settings).workload).run()
-  const named = play
-    .all('result', 'a')
-    .at(-1)
-    ?.missing.map(({ peer }) => peer)
+  const result = play.all('result', 'a').at(-1)
+  const named = result?.missing.map(({ peer }) => peer)
+  const blamesLinks = result?.remedy?.includes('Slow links') ?? false
   const warnings = [...new Set(play.all('warning').map(({ reason }) => reason))]
-  return { named, warnings, score: (await task.score(() => play.models.a!))[ODD]! }
+  return { named, blamesLinks, warnings, score: (await task.score(() => play.models.a!))[ODD]! }
 }
 
 /** Plays a healthy run, and one with each of these troubles. @returns a line for each, and what breaks the promise */
@@ -94,13 +93,12 @@ export async function judgeTroubles(
   if (healthy.named?.length !== 0) findings.push(`a healthy run names ${healthy.named}`)
   if (healthy.warnings.length > 0) findings.push(`a healthy run warns: ${healthy.warnings}`)
   for (const title of troubles) {
-    const { named, warnings, score } = await outcomeOf(algorithm, length, TROUBLES[length][title]!, seed)
+    const { named, blamesLinks, warnings, score } = await outcomeOf(algorithm, length, TROUBLES[length][title]!, seed)
     const line = `${title}: ${score.toFixed(2)} of ${healthy.score.toFixed(2)}, missing (${named})`
     lines.push([line, ...warnings].join(' '))
-    // Under a deadline, links that hold all sites back alike make a worse model for all, and leave nobody out.
-    const harmsAll =
-      length === 'time' && (title === 'slow links' || (algorithm === 'all-reduce' && title === 'its slow link'))
-    if (!named || (score < healthy.score / 2 && !named.includes(ODD) && !harmsAll)) findings.push(line)
+    if (!named || (score < healthy.score / 2 && !named.includes(ODD))) findings.push(line)
+    if (blamesLinks && !TROUBLES[length][title]!.slow) findings.push(`${title}: the links are blamed`)
+    if (title === 'slow links' && named?.length && !blamesLinks) findings.push(`${title}: the links are not blamed`)
     for (const alarm of ['data-not-learned', 'loss-spike'])
       if (warnings.includes(alarm)) findings.push(`${title}: a false ${alarm}`)
   }

@@ -1,4 +1,5 @@
 import test from 'ava'
+import type { Account } from '../../../../src/core/events/account.ts'
 import type { MissingReason } from '../../../../src/core/events/run-report.ts'
 import { closedAccounts, hasCaughtUp, lackingWork, type WorkFacts } from '../../../../src/peer/ending/missing-work.ts'
 
@@ -49,6 +50,34 @@ for (const [title, facts, reason] of CASES)
   test(`a site ${title} is ${reason ?? 'in the model'}`, t => {
     t.deepEqual(lackingWork(factsOf(facts)), reason ? [{ peer: 'd', reason }] : [])
   })
+
+function namedAtDeadline(linksCost: WorkFacts['linksCost'], sites: Partial<Account>[], absence = 0): string {
+  const usual = { seconds: 60, computing: 1, sites: 0, network: 0, speed: 1, work: 1 }
+  const missed = absence > 0 ? [{ peer: 'x', share: absence, reason: 'absent' as const }] : []
+  const statements = new Map(sites.map((site, i) => ['abc'[i]!, { account: { ...usual, ...site }, missed }]))
+  const lacks = lackingWork({ statements, linksCost, isReplicated: false, sharesSteps: linksCost === 'steps' })
+  return lacks.map(({ peer }) => peer).join('')
+}
+
+test('under a deadline, sites that all mostly waited for links are missing', t => {
+  const [waits, briefly] = [
+    { sites: 0.5, network: 0.3 },
+    { network: 0.8, seconds: 10 },
+  ]
+  t.is(namedAtDeadline('steps', [waits, waits, waits]), 'abc')
+  t.is(namedAtDeadline(undefined, [waits, waits, waits]), '', 'a run of steps')
+  t.is(namedAtDeadline('steps', [waits, waits, {}]), '', 'a slow processor')
+  t.is(namedAtDeadline('steps', [waits, waits], 0.4), '', 'the wait for an absent site')
+  t.is(namedAtDeadline('steps', [briefly, briefly]), '', 'a short trial')
+})
+
+test('under a deadline, gossip names each site whose work was mostly overdue', t => {
+  const [late, fast] = [{ unmixed: 0.9 }, { unmixed: 0.9, speed: 20 }]
+  t.is(namedAtDeadline('exchanges', [late, late, fast]), 'abc')
+  t.is(namedAtDeadline('exchanges', [{ unmixed: 0.5 }, { unmixed: 0.5 }, late]), 'c')
+  t.is(namedAtDeadline('exchanges', [fast, fast, {}]), '', 'a slow processor')
+  t.is(namedAtDeadline(undefined, [late, late, late]), '', 'a period that the user has set')
+})
 
 test('only work that was made and kept can make up for an absence', t => {
   const clears = (facts: Case) => hasCaughtUp({ peer: 'd', reason: 'apart' }, factsOf({ missed: 0.3, ...facts }))
