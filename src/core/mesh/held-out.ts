@@ -3,6 +3,7 @@
 import type { Account, HeldOut } from '../events/account.ts'
 import type { SiteScores } from '../events/run-report.ts'
 import { median } from '../math/median.ts'
+import { CLEARLY, FEWEST_COMPARED, NEGLIGIBLE } from './margins.ts'
 
 /**
  * A loss stands out if it is this many `times` the others', and `excess` nats above it. Small losses can differ by a
@@ -11,10 +12,7 @@ import { median } from '../math/median.ts'
 const HIGHER = { times: 1.25, excess: 0.3 }
 
 /** A site that has this share of its work in the model has had its chance to be learned. */
-export const WHOLE = 0.9
-
-/** A loss has fallen if it is this share below the starting model's. */
-const FALLEN = 0.1
+export const WHOLE = 1 - NEGLIGIBLE
 
 /** Returns what a site's scores say of its held-out data; undefined if they have no validation. */
 export function heldOutOf({ before, after, curve, measuredLate }: SiteScores): HeldOut | undefined {
@@ -37,10 +35,10 @@ export function isServedWorse({ loss }: HeldOut, others: readonly HeldOut[]): bo
 /** Whether the model serves a site worse than most others, and has also gained under half as much there. */
 export function hasGainedLittle(own: HeldOut, others: readonly HeldOut[]): boolean {
   const gain = ({ loss, first = loss }: HeldOut): number => (first - loss) / Math.abs(first || 1)
-  return own.first !== undefined && isServedWorse(own, others) && 2 * gain(own) < median(others.map(gain))
+  return own.first !== undefined && isServedWorse(own, others) && CLEARLY * gain(own) < median(others.map(gain))
 }
 
-const hasFallen = (loss: number, first: number): boolean => loss < first - FALLEN * Math.abs(first)
+const hasFallen = (loss: number, first: number): boolean => loss < first - NEGLIGIBLE * Math.abs(first)
 
 /**
  * Returns the sites whose data the model has not learned at all, although their work has reached it and it has learned
@@ -48,14 +46,14 @@ const hasFallen = (loss: number, first: number): boolean => loss < first - FALLE
  */
 export function unlearnedSites<Site extends { account?: Account | undefined }>(sites: readonly Site[]): Site[] {
   const scored = sites.filter(({ account }) => account?.heldOut?.first !== undefined)
+  if (scored.length < FEWEST_COMPARED) return []
   return scored.filter(site => {
     const { work, unmixed = 0, heldOut } = site.account!
     const { first, loss, lowest } = heldOut!
     if (Math.min(work, 1 - unmixed) < WHOLE || loss < first! || hasFallen(lowest, first!)) return false
     const others = scored.flatMap(other => (other === site ? [] : other.account!.heldOut!))
     const learned = others.filter(other => hasFallen(other.loss, other.first!))
-    // Beside a single site, nobody can tell whose data is at odds with whose.
-    return learned.length >= 2 && 2 * learned.length > others.length && isServedWorse(heldOut!, others)
+    return 2 * learned.length > others.length && isServedWorse(heldOut!, others)
   })
 }
 

@@ -2,9 +2,10 @@
 import type { Account } from '../events/account.ts'
 import type { SiteDelivery } from '../events/delivery.ts'
 import { median } from '../math/median.ts'
+import { CLEARLY, FEWEST_COMPARED, MOSTLY, NEGLIGIBLE } from './margins.ts'
 
-/** The shares of its time below which a site hardly waits, and from which it is held up, or mostly waits. */
-export const WAITING = { hardly: 0.1, held: 0.3, mostly: 0.5 }
+/** A site that waits for this share of its time is held up. */
+export const HELD_UP = 0.3
 
 /** Fewer seconds of waiting than this do not justify starting the run again with other settings. */
 const LEAST_SECONDS = 20
@@ -39,7 +40,7 @@ export const waitedShare = (account: Account | undefined): number =>
 /** Whether a site has mostly waited, and for long enough to act on it. @param excused a share that does not count */
 export function hasMostlyWaited(account: Account | undefined, excused = 0): boolean {
   const waited = waitedShare(account) - excused
-  return waited > WAITING.mostly && waited * account!.seconds >= LEAST_SECONDS
+  return waited > MOSTLY && waited * account!.seconds >= LEAST_SECONDS
 }
 
 /**
@@ -59,19 +60,19 @@ export function holdUpOf(given: readonly AccountedSite[]): HoldUp | undefined {
     isSevere,
   })
   const slow = slowLinkOf(sites)
-  if (waiting < WAITING.held) return slow && found('link', slow)
+  if (waiting < HELD_UP) return slow && found('link', slow)
   const { sites: forSites, network, speed } = idlest.account!
   const least = waitedShare(busiest.account)
   const isSlower = (busiest.account?.speed ?? 0) < SIMILAR_SPEED * speed
-  if (isSlower && least < waiting / 2) return found('processor', busiest)
-  if (slow || least >= WAITING.hardly) return found('link', slow)
+  if (isSlower && CLEARLY * least < waiting) return found('processor', busiest)
+  if (slow || least >= NEGLIGIBLE) return found('link', slow)
   // A site that waits for the network while the others do not has the slow link itself.
   return forSites >= network ? found('processor', busiest) : found('link', idlest)
 }
 
-/** Finds the one site whose link is much slower than the others'. Between two sites, either end may be the slow one. */
+/** Finds the one site whose link is much slower than the others'. */
 function slowLinkOf(sites: readonly AccountedSite[]): AccountedSite | undefined {
-  if (sites.length < 3) return undefined
+  if (sites.length < FEWEST_COMPARED) return undefined
   const votes = Map.groupBy(sites, ({ id, account, delivery }) => {
     const named = account?.slowLink ?? delivery?.limitedBy
     // A site names its own link whenever its paths are alike, so that is no evidence.
@@ -81,7 +82,9 @@ function slowLinkOf(sites: readonly AccountedSite[]): AccountedSite | undefined 
   const usualDensity = median(sites.flatMap(({ delivery }) => delivery?.density ?? []))
   // A slow uplink does not show at the other sites. It makes its own site's updates sparser and later than theirs.
   const sendsLate = ({ id, delivery }: AccountedSite): boolean =>
-    delivery?.limitedBy === id && 2 * delivery.density < usualDensity && delivery.lateSteps! > SLOWER_LINK * usualSteps
+    delivery?.limitedBy === id &&
+    CLEARLY * delivery.density < usualDensity &&
+    delivery.lateSteps! > SLOWER_LINK * usualSteps
   return (
     sites.find(({ id }) => 2 * (votes.get(id)?.length ?? 0) > sites.length - 1) ??
     sites.find(site => site.delivery?.takesMerged || sendsLate(site))

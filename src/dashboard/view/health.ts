@@ -34,8 +34,7 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
     lostContribution(states)
   if (live.length === 0 && left.length > 0) {
     const end = ended(states, left, alerts, run)
-    const fault =
-      loss ?? undelivered(states.filter(deliversLittle)) ?? states.find(({ sites }) => sites?.remedy)?.sites?.remedy
+    const fault = loss ?? undelivered(states) ?? states.find(({ sites }) => sites?.remedy)?.sites?.remedy
     if (fault) return { ...end, level: 'warning', sentence: `${end.sentence}. ${fault}` }
     const note = states.find(({ modelNote }) => modelNote)?.modelNote
     return note ? { ...end, sentence: `${end.sentence}. ${note}` } : end
@@ -50,7 +49,7 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   if (live.length > 0 && worst?.level !== 'critical' && loss) return verdict('warning', loss)
   const { holdUp } = run
   // Before other alerts: slow and stale exchanges are its symptoms.
-  const limit = holdUp?.isSevere ? `${holdUp.text}. ${holdUp.remedy}` : undelivered(live.filter(deliversLittle))
+  const limit = holdUp?.isSevere ? `${holdUp.text}. ${holdUp.remedy}` : undelivered(live)
   if (limit && live.length > 0 && worst?.level !== 'critical') return verdict('warning', limit)
   if (worst) return { ...reason(states, faults, worst), level: live.length === 0 ? 'critical' : worst.level }
   const paused = live.filter(({ state }) => state === 'paused').length
@@ -61,7 +60,7 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
       : verdict('healthy', HEALTHY)
     const adding = (words: string): Health => ({ ...health, sentence: health.sentence + words })
     if (holdUp?.site) return adding(`; ${holdUp.text}`)
-    const lag = undelivered(states.filter(peer => peer.presence === 'live' || deliversLittle(peer)))
+    const lag = undelivered(states)
     if (lag) return adding(`${health.sentence === HEALTHY ? ' so far' : ''}. ${lag}`)
     if (paused > 0) return adding(`; ${peers(paused)} paused`)
     return live.length === 1 && left.length > 0 ? adding('; alone: all other peers left') : health
@@ -71,12 +70,10 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
 
 const HEALTHY = 'Healthy'
 
-const deliversLittle = ({ delivery }: PeerState): boolean => delivery?.isLow ?? false
-
-/** Names the worst of the sites that have delivered less than half of their change. */
+/** Names the worst of the sites that say that too little of their change has been delivered. */
 function undelivered(states: readonly PeerState[]): string | undefined {
   const [worst, ...others] = states
-    .flatMap(({ name, delivery }) => (delivery && delivery.delivered < 0.5 ? { name, ...delivery } : []))
+    .flatMap(({ name, delivery }) => (delivery?.isLow ? { name, ...delivery } : []))
     .sort((a, b) => a.delivered - b.delivered)
   if (!worst) return undefined
   const limit = worst.limitText ? `, limited by ${worst.limitText}` : ''

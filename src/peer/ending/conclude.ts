@@ -174,21 +174,12 @@ function ownAbsence(self: string, member: SwarmMember, init: ConcludeInit): Miss
 }
 
 /** Returns why the model lacks this site's work, by what only the site itself can know. */
-export function ownLack(
-  self: string,
-  init: Pick<ConcludeInit, 'ownProgress' | 'history' | 'ending' | 'deliveries' | 'scores' | 'roster'>,
-): MissingReason | undefined {
+function ownLack(self: string, init: ConcludeInit): MissingReason | undefined {
   const { ownProgress, history, ending, deliveries, roster } = init
   if (ownProgress.isTooLate) return 'late'
   if (ending.isMean && ending.isEarly) return 'stopped-early'
-  const { before, after } = shareable(init.scores)
-  // The site's own model had gained more than twice what the final mean has.
-  const own = ending.lossBeforeMean ?? Infinity
-  const hadLearned = before && after && own < before.loss && 2 * (after.loss - own) > before.loss - own
   const isUndelivered = deliveries.own?.isLow && roster.withData.length > 0
-  return (
-    history.lackOf(self) ?? ((history.hasHardlyAveraged && hadLearned) || isUndelivered ? 'not-averaged' : undefined)
-  )
+  return history.lackOf(self) ?? (isUndelivered ? 'not-averaged' : undefined)
 }
 
 function partitionText({ views, roster }: Concluded): string {

@@ -135,7 +135,7 @@ async function installMean(
     own && before !== null && after !== null && after - before > (limit - 1) * Math.abs(before) + lossTolerance
   if (!isWorse || Math.max(...taken.map(mean => mean.distance)) <= honestDistance(member, init, await sizeOf(own))) {
     telemetry.record({ type: 'final-mean', peers, distance, before, after })
-    return { members, isMean: true, lossBeforeMean: before ?? undefined }
+    return { members, isMean: true }
   }
   const refusedMean = await init.setAside(state, 'refused-mean')
   await restoreModel(trainer, { ...state, parameters: own })

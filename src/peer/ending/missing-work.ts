@@ -5,12 +5,13 @@ import type { MissingReason } from '../../core/events/run-report.ts'
 import { lowerMedian } from '../../core/math/median.ts'
 import { hasGainedLittle, isServedWorse, WHOLE } from '../../core/mesh/held-out.ts'
 import { hasMostlyWaited, SIMILAR_SPEED } from '../../core/mesh/hold-up.ts'
+import { CLEARLY, MOSTLY } from '../../core/mesh/margins.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { isHardlyAveraged, MISSED } from '../sites/versions/model-version-tracker.ts'
 import type { Lack } from './verdict.ts'
 
-/** A site is missing below this share of its work: whatever its scores say, or if it has none that could clear it. */
-const LEAST_WORK = { always: 0.5, unscored: 0.75 }
+/** A site that lacks more than this share of its work is missing, unless it has scores that clear it. */
+const UNSCORED_LACK = 0.25
 
 /** A share of the run for which a site's work did not reach the model. */
 export interface Missed {
@@ -62,8 +63,8 @@ function countsLateWork(peer: PeerId, facts: WorkFacts): boolean {
   if (!facts.isReplicated || !account) return false
   const { heldOut } = account
   if (heldOut && hasGainedLittle(heldOut, othersOf(peer, facts))) return false
-  const isLong = 1 - (voteOn(peer, facts).share ?? 0) < LEAST_WORK.always
-  return !isLong || (heldOut?.first !== undefined && 2 * heldOut.loss < heldOut.first)
+  const isLong = (voteOn(peer, facts).share ?? 0) > MOSTLY
+  return !isLong || (heldOut?.first !== undefined && CLEARLY * heldOut.loss < heldOut.first)
 }
 
 /** Returns the share of the run for which a site's work is not in the model, and why. */
@@ -135,14 +136,13 @@ export function lackingWork(facts: WorkFacts): Lack[] {
     const unmixed = isHardlyAveraged(late) && !outpaces(speed, usual) ? late : 0
     // A site that joins late has lost no work. Only gossip is so slow to learn new data that it needs scores to clear it.
     const isUnscored = !heldOut && !sharesSteps && !(reason === 'late' && isReplicated)
-    const least = isUnscored ? LEAST_WORK.unscored : reason === 'late' ? 0 : LEAST_WORK.always
-    if (1 - share < least) return { peer, reason }
+    if (isUnscored ? share > UNSCORED_LACK : share > MOSTLY && reason !== 'late') return { peer, reason }
     if (heldBack.has(peer)) return { peer, reason: 'not-averaged' }
     // Sites that averaged often have outvoted one that hardly did, which its loss on the classes that they share may hide.
-    if (!isReplicated && unmixed > 2 * usual.unmixed) return { peer, reason: 'not-averaged' }
+    if (!isReplicated && unmixed > CLEARLY * usual.unmixed) return { peer, reason: 'not-averaged' }
     if (!heldOut || sharesSteps || 1 - share - unmixed >= WHOLE) return []
     // The others' losses may have suffered too, so one that ends above the starting model's counts as well.
-    const isUntaught = 1 - share < WHOLE && heldOut.loss > (heldOut.first ?? Infinity)
+    const isUntaught = (1 - share < WHOLE || !isReplicated) && heldOut.loss > (heldOut.first ?? Infinity)
     return isUntaught || isServedWorse(heldOut, othersOf(peer, facts))
       ? { peer, reason: unmixed > share ? 'not-averaged' : reason }
       : []

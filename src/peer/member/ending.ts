@@ -55,8 +55,6 @@ export interface Ending {
   holders?: readonly PeerId[] | undefined
   /** Whether this site holds the mean. */
   isMean: boolean
-  /** The validation loss of this site's own parameters, before the mean replaced them. */
-  lossBeforeMean?: number | undefined
   refusedMean?: string | undefined
   /** Whether others trained on for long after this site's last step. */
   isEarly: boolean

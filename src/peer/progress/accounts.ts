@@ -6,13 +6,14 @@ import type { WarningReason } from '../../core/events/warnings.ts'
 import { heldOutOf, unlearnedSites, unlearnedText } from '../../core/mesh/held-out.ts'
 import {
   type AccountedSite,
+  HELD_UP,
   type HoldUp,
   holdUpOf,
   holdUpRemedy,
   holdUpText,
-  WAITING,
   waitedShare,
 } from '../../core/mesh/hold-up.ts'
+import { FEWEST_COMPARED } from '../../core/mesh/margins.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { undeliveredText } from '../../run/records/delivery-text.ts'
@@ -157,7 +158,7 @@ export class Accounts {
       ...(disclosure.allows('training') && { hasSpike: this.#findings.hasSpike }),
     }
     // Transfers on fast links take erratic times, so their paths count only while this site is held up.
-    if (waitedShare(account) >= WAITING.held) account.slowLink = this.#slowLink
+    if (waitedShare(account) >= HELD_UP) account.slowLink = this.#slowLink
     this.own = accountSchema.safeParse(account).data ?? this.own
     member.membership.update({ account: this.own })
     return this.own !== undefined
@@ -217,7 +218,7 @@ export class Accounts {
     if (this.#told.has('one link')) return []
     const undelivered = undeliveredText(sites, peer => roster.named(peer).name)
     // Comparing links takes transfers on several paths. Sites that pace their steps to their links wait on purpose.
-    const isCompared = sites.length <= 2 || this.own!.seconds >= COMPARED_SECONDS
+    const isCompared = sites.length < FEWEST_COMPARED || this.own!.seconds >= COMPARED_SECONDS
     const general = undelivered ?? (holdUp?.isSevere && isCompared && !common.pacing && message)
     return general ? [{ subject: 'all links', reason, message: general }] : []
   }

@@ -1,15 +1,16 @@
 import { DELIVERY_RENEWAL_MS, type Delivery, type SiteDelivery } from '../../core/events/delivery.ts'
 import type { Telemetry } from '../../core/events/telemetry.ts'
+import { MOSTLY } from '../../core/mesh/margins.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { deliverySchema } from '../../run/records/report-schema.ts'
 import type { Roster, Site } from '../sites/roster.ts'
 
 /**
- * The delivered shares below which delivery is low: at the end, and during training once `afterSteps` are made.
- * Delivery lags while a site trains, and most of all in its first steps.
+ * The delivered share below which delivery is low during training, once `afterSteps` are made. It is less than at the
+ * end, since delivery lags while a site trains, and most of all in its first steps.
  */
-const LOW = { atEnd: 0.5, meanwhile: 0.25, afterSteps: 100 }
+const LOW = { meanwhile: 0.25, afterSteps: 100 }
 
 interface DeliveriesComponents {
   self: PeerId
@@ -49,7 +50,7 @@ export class Deliveries {
 
   /** Measures the delivery a last time. Call it after the site has sent its final updates. */
   onFlushed(): void {
-    this.#renew(LOW.atEnd)
+    this.#renew(1 - MOSTLY)
   }
 
   onReport(peer: PeerId): void {

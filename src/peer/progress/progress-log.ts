@@ -1,5 +1,5 @@
 import type { Telemetry } from '../../core/events/telemetry.ts'
-import { WAITING, waitedShare } from '../../core/mesh/hold-up.ts'
+import { HELD_UP, hasMostlyWaited, waitedShare } from '../../core/mesh/hold-up.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { TimeLeft } from '../../core/time/time-left.ts'
 import { MOST_LISTED } from '../member/site-report.ts'
@@ -48,9 +48,8 @@ export class ProgressLog {
     const ms = last && !away ? at - last.at : 0
     this.#left.add(ms, done - (last?.done ?? done))
     const left = this.#left.of(1 - done)
-    const waiting = waitedShare(accounts.own)
-    const { cause, site, isSevere = false } = accounts.holdUp ?? {}
-    const pacing = cause === 'processor' && waiting >= WAITING.held ? roster.get(site!.id) : undefined
+    const { cause, site } = accounts.holdUp ?? {}
+    const pacing = cause === 'processor' && waitedShare(accounts.own) >= HELD_UP ? roster.get(site!.id) : undefined
     // A site that has finished keeps no account of its time, and waits for whoever has not.
     const slowest = away ?? (done >= 1 ? awaited : pacing)
     const isOut = (site: Site): boolean =>
@@ -63,7 +62,7 @@ export class ProgressLog {
       steps,
       millisecondsLeft: left && Math.round(left + this.#c.endingMs()),
       slowest: slowest && { ...roster.named(slowest.peer), done: slowest.done ?? 0, isAway: away !== undefined },
-      mostlyWaits: pacing !== undefined && isSevere && waiting > WAITING.mostly,
+      mostlyWaits: pacing !== undefined && hasMostlyWaited(accounts.own),
       without:
         plan.pace.sites === 'needed'
           ? roster.withData

@@ -82,7 +82,7 @@ export class WaitTimes {
     const now = this.#c.clock.now()
     const { wallMs, networkMs } = this.#recent
     const uncountedMs = now - this.#at.counted
-    const roundMs = this.#c.hasAveragingRounds() ? Math.max(0, uncountedMs - 2 * this.#latestStepMs) : 0
+    const roundMs = this.#c.hasAveragingRounds() ? Math.max(0, uncountedMs - IDLE.times * this.#latestStepMs) : 0
     const pendingMs = this.#c.waitsForNetwork() ? uncountedMs : roundMs
     const isIdle = now - this.#at.step > Math.max(IDLE.ms, IDLE.times * this.#latestStepMs)
     const times = this.#times({ ...this.#recent, wallMs: wallMs + pendingMs, networkMs: networkMs + pendingMs })

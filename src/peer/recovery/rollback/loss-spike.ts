@@ -1,30 +1,31 @@
 import { median } from '../../../core/math/median.ts'
+import { CLEARLY } from '../../../core/mesh/margins.ts'
 
 /**
- * Numbers of steps. `recent`: in the median that ignores single bad batches. `least`: before the usual loss is known.
- * `usual`: over which the usual loss is averaged. `limit`: over which the limit may rise. `lasting`: after which a
- * spike has not passed by itself.
+ * Numbers of steps. `recent`: in the median that ignores single bad batches. `usual`: over which the usual loss is
+ * averaged, and before which it is unknown. `limit`: over which the limit may rise. `lasting`: after which a spike has
+ * not passed by itself.
  */
-const STEPS = { recent: 9, least: 40, usual: 50, limit: 500, lasting: 20 }
+const STEPS = { recent: 9, usual: 40, limit: 500, lasting: 20 }
 
 /**
- * Before the usual loss is known, two steps in a row make a spike if the `higher` and the `lower` of their losses are
- * so many times the starting one. Both must exceed it by `excess`, since a loss near zero can multiply and do no harm.
+ * Before the usual loss is known, two steps in a row make a spike if both losses are clearly above the starting one,
+ * and one is so many `times` it. Both must exceed it by `excess`, since a loss near zero can multiply and do no harm.
  */
-const FIRST_STEPS = { higher: 3.5, lower: 2, excess: 1 }
+const FIRST_STEPS = { times: 3.5, excess: 1 }
 
 /**
- * A spike exceeds the usual loss by all of these: so many standard deviations, a share of the usual loss, and a share
+ * A spike exceeds the usual loss by all of these: so many standard deviations, a share of the usual loss, and that share
  * of how far the loss has fallen so far.
  */
-const RISE = { deviations: 4, ofUsual: 0.5, ofFall: 0.5 }
+const RISE = { deviations: 4, share: 0.5 }
 
 /** A loss has fallen once it is this share below the first loss, and a spike is over this share below the limit. */
 const MARGIN = 0.2
 
 const hasMultiplied = (losses: readonly number[], first: number): boolean =>
-  Math.max(...losses) > FIRST_STEPS.higher * first &&
-  Math.min(...losses) > Math.max(FIRST_STEPS.lower * first, first + FIRST_STEPS.excess)
+  Math.max(...losses) > FIRST_STEPS.times * first &&
+  Math.min(...losses) > Math.max(CLEARLY * first, first + FIRST_STEPS.excess)
 
 /** Tells from a site's training losses whether the model has suddenly lost much of what it had learned. */
 export class LossSpike {
@@ -61,7 +62,7 @@ export class LossSpike {
     if (this.#steps++ === 0) this.#first = loss
     const held = this.holds
     const first = Math.max(this.#first, start)
-    const isEarly = this.#steps < STEPS.least + STEPS.recent
+    const isEarly = this.#steps < STEPS.usual + STEPS.recent
     this.#recent.push(loss)
     if (!held && isEarly && hasMultiplied(this.#recent.slice(-2), first)) {
       this.holds = this.isFromStart = true
@@ -70,7 +71,7 @@ export class LossSpike {
       // Only losses that have left the median count as usual, or a spike would hide itself.
       const earlier = this.#recent.shift()!
       if (!held) this.#learn(earlier, start)
-      const limit = this.isFromStart ? first + 2 * MARGIN * Math.abs(first) : this.#limit
+      const limit = this.isFromStart ? first + RISE.share * Math.abs(first) : this.#limit
       this.holds = median(this.#recent) > limit - (held ? MARGIN * Math.abs(limit) : 0)
     }
     this.#heldSteps = this.holds ? this.#heldSteps + 1 : 0
@@ -87,11 +88,11 @@ export class LossSpike {
     this.#mean += share * distance
     this.#variance = (1 - share) * (this.#variance + share * distance ** 2)
     this.#highest = Math.max(this.#highest, this.#mean, start)
-    if (this.#count < STEPS.least) return
+    if (this.#count < STEPS.usual) return
     const rise = Math.max(
       RISE.deviations * Math.sqrt(this.#variance),
-      RISE.ofUsual * Math.abs(this.#mean),
-      RISE.ofFall * (this.#highest - this.#mean),
+      RISE.share * Math.abs(this.#mean),
+      RISE.share * (this.#highest - this.#mean),
     )
     // The limit rises slowly, or a loss that climbs for a hundred steps would take it along.
     const limit = this.#mean + rise
@@ -107,5 +108,5 @@ export function confirmsSpike(curve: readonly (readonly [step: number, loss: num
   if (curve.length === 0) return false
   const [[, first], [step, latest]] = [curve[0]!, curve.at(-1)!]
   const fall = first - Math.min(...curve.map(([, loss]) => loss))
-  return step > since && fall > MARGIN * Math.abs(first) && latest > first - (1 - RISE.ofFall) * fall
+  return step > since && fall > MARGIN * Math.abs(first) && latest > first - (1 - RISE.share) * fall
 }

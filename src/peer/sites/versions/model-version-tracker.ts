@@ -1,5 +1,6 @@
 import type { MissingReason } from '../../../core/events/run-report.ts'
 import { remember } from '../../../core/math/remember.ts'
+import { MOSTLY } from '../../../core/mesh/margins.ts'
 import { type Gap, MOST_AUTHORS, type ModelVersion, stepsOf } from '../../../core/model/model-version.ts'
 import type { SumOutcome } from '../../../core/vectors/parameters.ts'
 import type { PeerId } from '../../../network/transport.ts'
@@ -38,7 +39,7 @@ export const isForgotten = (from: number, to: number): boolean =>
   to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
 
 /** Whether a site with this `Account.unmixed` has mostly trained on its own. */
-export const isHardlyAveraged = (unmixed = 0): boolean => unmixed > 1 / 2
+export const isHardlyAveraged = (unmixed = 0): boolean => unmixed > MOSTLY
 
 const workOf = (version: ModelVersion): number =>
   version.work ?? (version.done ?? version.position) * Object.keys(version.sites).length
@@ -150,11 +151,6 @@ export class ModelVersionTracker {
   /** The share of this session's steps that found much of the run unshared, although other sites were there. */
   get unmixedShare(): number {
     return this.#sharing.overdue / Math.max(1, this.#sharing.steps)
-  }
-
-  /** Whether exchanges were so slow or rare that this site mostly trained on its own. A deadline does not wait for them. */
-  get hasHardlyAveraged(): boolean {
-    return isHardlyAveraged(this.unmixedShare)
   }
 
   /** Returns the shares of the run that the model was trained without each other site, where they are worth telling. */
@@ -339,7 +335,7 @@ export class ModelVersionTracker {
   /** Returns why the model lacks a site's data, or undefined if it does not. */
   lackOf(peer: PeerId): MissingReason | undefined {
     const { steps = 0, lacking = 0 } = this.#sums.get(peer) ?? {}
-    const isUnsummed = lacking >= Math.max(MISSED.steps, steps / 2, MISSED.share * this.#position)
+    const isUnsummed = lacking >= Math.max(MISSED.steps, MOSTLY * steps, MISSED.share * this.#position)
     return this.#gapOf(peer) ?? (isUnsummed ? 'not-averaged' : undefined)
   }
 

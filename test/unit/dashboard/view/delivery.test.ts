@@ -41,14 +41,14 @@ function viewAfter(...events: TelemetryEvent[]): RunView {
   return new RunView({ clock, source }, { version: 'test' })
 }
 
-test('a run that delivers less than half is never just healthy', t => {
+test('a run that delivers too little is never just healthy', t => {
   const verdict = (...events: TelemetryEvent[]): string => {
     const { level, sentence } = viewAfter(...events).state().health
     return `${level}: ${sentence}`
   }
   const text = "Only 12% of b's change delivered, limited by lab-a's link"
   t.is(verdict(of('a', { delivered: 0.2 }), of('b')), `warning: ${text}; 1 more below half`)
-  t.is(verdict(of('b', { isLow: false })), `healthy: Healthy so far. ${text}`)
+  t.is(verdict(of('b', { isLow: false })), 'healthy: Healthy', 'delivery lags in the first steps')
   t.is(verdict(of('b'), of('b', { delivered: 0.5, isLow: false })), 'healthy: Healthy')
   const left = { type: 'membership', change: 'left', peer: 'b', live: 1 } as const
   t.is(verdict(of('b'), left), `healthy: Healthy so far. ${text}`)

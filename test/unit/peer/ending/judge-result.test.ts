@@ -1,6 +1,5 @@
 import test from 'ava'
 import type { RunResult } from '../../../../src/core/events/telemetry.ts'
-import { ownLack } from '../../../../src/peer/ending/conclude.ts'
 import { type EndFacts, judgeResult, type SiteAtEnd } from '../../../../src/peer/ending/judge-result.ts'
 import type { Lack } from '../../../../src/peer/ending/verdict.ts'
 import { ENDS_ALONE } from '../../../../src/peer/member/ending.ts'
@@ -103,13 +102,4 @@ for (const [title, views, facts, expected] of MISSING)
 
 test('a finished run that is started again and meets nobody keeps its result', t => {
   t.deepEqual({ ...judgeResult({ ...FACTS, sites: [], earlier }), remedy: null }, earlier)
-})
-
-test('a site that hardly averaged says so, if the final mean has lost most of what it had learned', t => {
-  const lackAt = (finalLoss: number, hasHardlyAveraged = true) =>
-    ownLack('a', {
-      ...{ ownProgress: {}, deliveries: {}, history: { hasHardlyAveraged, lackOf: () => undefined } },
-      ...{ ending: { lossBeforeMean: 0.4 }, scores: { before: { loss: 2.4 }, after: { loss: finalLoss } } },
-    } as never)
-  t.deepEqual([lackAt(1.5), lackAt(1.3), lackAt(1.5, false)], ['not-averaged', undefined, undefined])
 })

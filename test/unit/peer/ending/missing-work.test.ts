@@ -71,6 +71,11 @@ test('under a deadline, sites that all mostly waited for links are missing', t =
   t.is(namedAtDeadline('steps', [briefly, briefly]), '', 'a short trial')
 })
 
+test('sites that all hardly averaged are missing if the model ends worse than it began', t => {
+  const endingAt = (loss: number) => ({ unmixed: 0.9, heldOut: { step: 100, loss, first: 2.4, lowest: 0.4 } })
+  t.is(namedAtDeadline(undefined, [endingAt(2.5), endingAt(2.5), endingAt(2.3)]), 'ab')
+})
+
 test('under a deadline, gossip names each site whose work was mostly overdue', t => {
   const [late, fast] = [{ unmixed: 0.9 }, { unmixed: 0.9, speed: 20 }]
   t.is(namedAtDeadline('exchanges', [late, late, fast]), 'abc')
