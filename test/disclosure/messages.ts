@@ -15,7 +15,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'core/events/account': {
     protocol: 'heldOut.step',
-    timing: 'seconds computing sites network speed isIdle slowLink unmixed',
+    timing: 'seconds computing sites network speed isIdle isStalled without slowLink unmixed',
     model: 'work',
     validation: 'heldOut heldOut.loss heldOut.first heldOut.lowest',
     training: 'hasSpike',

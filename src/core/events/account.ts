@@ -27,6 +27,10 @@ export interface Account {
   speed: number
   /** Present while the site makes no steps. */
   isIdle?: true | undefined
+  /** Present while it makes none although it waits for nothing, as when its script has been paused. */
+  isStalled?: true | undefined
+  /** The number of sites without which it is going on, if any. One who watches by invitation may never have met them. */
+  without?: number | undefined
   /** The peer id of the site with which this one's transfers take much longer than with the rest. */
   slowLink?: string | undefined
   /** The share of the site's work that has reached the model. */
@@ -50,6 +54,8 @@ export const accountSchema = z.object({
   network: share,
   speed: amount,
   isIdle: z.literal(true).optional(),
+  isStalled: z.literal(true).optional(),
+  without: z.int().min(1).optional(),
   slowLink: z
     .string()
     .regex(/^\P{C}{1,128}$/u)

@@ -60,6 +60,10 @@ export function holdUpOf(given: readonly AccountedSite[]): HoldUp | undefined {
     isSevere,
   })
   const slow = slowLinkOf(sites)
+  // The times of a site that has just stalled are still those from before, when it may have waited itself.
+  const stalled = sites.find(({ account }) => account?.isStalled)
+  if (stalled && !slow && sites.some(({ account }) => account?.isIdle && !account.isStalled))
+    return found('processor', stalled)
   if (waiting < HELD_UP) return slow && found('link', slow)
   const { sites: forSites, network, speed } = idlest.account!
   const least = waitedShare(busiest.account)

@@ -104,6 +104,10 @@ function lostContribution(states: readonly PeerState[]): string | undefined {
   const names = [...new Set(states.flatMap(({ sites }) => sites?.missing ?? []))]
   if (names.length > 0)
     return `Missing from the model: ${names.length > 3 ? `${names.length} sites` : names.join(', ')}`
+  // Heartbeats have only the number, since the names would make all of them longer.
+  const counts = states.map(({ presence, account }) => (presence === 'live' && account?.without) || 0)
+  const most = states.some(({ sites }) => sites) ? 0 : counts.reduce((a, b) => Math.max(a, b), 0)
+  if (most > 0) return `Missing from the model: ${most} ${most === 1 ? 'site' : 'sites'}`
   return states.some(({ sites }) => sites?.isSplit) ? 'The sites have different models' : undefined
 }
 

@@ -66,7 +66,11 @@ export function peerState(
     tokens: Math.max(summary?.tokens ?? 0, status?.tokens ?? 0),
     tokensPerSecond: presence === 'live' ? finite(account?.isIdle && pace(record) ? 0 : pace(record)) : null,
     loss: finite(record.recentLoss ?? status?.loss),
-    validationLoss: finite(summary?.validation?.last.loss ?? account?.heldOut?.loss),
+    validationLoss: finite(
+      (presence !== 'live' ? reportedLoss(swarm, id) : undefined) ??
+        summary?.validation?.last.loss ??
+        account?.heldOut?.loss,
+    ),
     // A heartbeat says 0 before the first exchange too.
     staleness: staleness === 0 && exchanges.ok === 0 ? null : staleness,
     exchangePeriod: finite(exchangePeriod(record)),
@@ -92,6 +96,12 @@ export function peerState(
 
 const shardsOf = ({ summary, heartbeat, shards }: PeerRecord): readonly string[] =>
   [summary?.shards, heartbeat?.status.shards].find(each => each && each.length > 0) ?? shards
+
+/** Returns the final model's loss at a site. Its last heartbeat, and its last validation, may be of an earlier model. */
+function reportedLoss({ peers }: Swarm, id: string): number | undefined {
+  const { report } = peers.values().find(({ summary }) => summary?.report)?.summary ?? {}
+  return report?.sites.find(site => site.id === id)?.after?.loss
+}
 
 const stepOf = ({ summary, heartbeat }: PeerRecord): number => Math.max(summary?.step ?? 0, heartbeat?.status.step ?? 0)
 

@@ -29,6 +29,7 @@ import type { SitePlan } from '../sites/site-plan.ts'
 import type { ModelVersionTracker } from '../sites/versions/model-version-tracker.ts'
 import type { Deliveries } from './deliveries.ts'
 import type { RoundTrips } from './round-trips.ts'
+import { sitesLeftOut } from './sites-left-out.ts'
 import type { WaitTimes } from './wait-times.ts'
 
 /** The milliseconds between two renewals of the account, and between two records of it. */
@@ -149,6 +150,9 @@ export class Accounts {
     const share = (value: number): number => Math.round(100 * Math.min(1, Math.max(0, value))) / 100
     const account: Account = {
       ...times,
+      // A site that fetches a model makes no steps either, but its link is the cause.
+      isStalled: member.life.phase === 'training' ? times.isStalled : undefined,
+      without: (!member.life.hasFinished && sitesLeftOut(this.#c).length) || undefined,
       computing: share(times.computing),
       sites: share(times.sites),
       network: share(times.network),

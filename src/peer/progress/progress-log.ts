@@ -6,6 +6,7 @@ import { MOST_LISTED } from '../member/site-report.ts'
 import type { Roster, Site } from '../sites/roster.ts'
 import type { SitePlan } from '../sites/site-plan.ts'
 import type { Accounts } from './accounts.ts'
+import { sitesLeftOut } from './sites-left-out.ts'
 
 /** The milliseconds between two events. */
 const EVERY_MS = 2000
@@ -52,10 +53,6 @@ export class ProgressLog {
     const pacing = cause === 'processor' && waitedShare(accounts.own) >= HELD_UP ? roster.get(site!.id) : undefined
     // A site that has finished keeps no account of its time, and waits for whoever has not.
     const slowest = away ?? (done >= 1 ? awaited : pacing)
-    const isOut = (site: Site): boolean =>
-      !site.gone &&
-      (site.isExcused ||
-        (plan.pace.mode === 'deadline' && site.hasParticipated && !site.hasFinished && !roster.isPresent(site)))
     telemetry.record({
       type: 'progress',
       done,
@@ -63,13 +60,9 @@ export class ProgressLog {
       millisecondsLeft: left && Math.round(left + this.#c.endingMs()),
       slowest: slowest && { ...roster.named(slowest.peer), done: slowest.done ?? 0, isAway: away !== undefined },
       mostlyWaits: pacing !== undefined && hasMostlyWaited(accounts.own),
-      without:
-        plan.pace.sites === 'needed'
-          ? roster.withData
-              .filter(isOut)
-              .slice(0, MOST_LISTED)
-              .map(({ peer }) => roster.named(peer))
-          : [],
+      without: sitesLeftOut(this.#c)
+        .slice(0, MOST_LISTED)
+        .map(({ peer }) => roster.named(peer)),
     })
     this.#last = { at, done }
   }

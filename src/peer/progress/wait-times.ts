@@ -12,7 +12,7 @@ const IDLE = { ms: 5000, times: 3 }
 /** Milliseconds by what they went into, and the tokens of those steps. */
 type Spent = Record<'wallMs' | 'stepMs' | 'tokens' | keyof Waited, number>
 
-type Times = Pick<Account, 'seconds' | 'computing' | 'sites' | 'network' | 'speed' | 'isIdle'>
+type Times = Pick<Account, 'seconds' | 'computing' | 'sites' | 'network' | 'speed' | 'isIdle' | 'isStalled'>
 
 const nothing = (): Spent => ({ wallMs: 0, stepMs: 0, tokens: 0, sitesMs: 0, networkMs: 0 })
 
@@ -84,9 +84,11 @@ export class WaitTimes {
     const uncountedMs = now - this.#at.counted
     const roundMs = this.#c.hasAveragingRounds() ? Math.max(0, uncountedMs - IDLE.times * this.#latestStepMs) : 0
     const pendingMs = this.#c.waitsForNetwork() ? uncountedMs : roundMs
-    const isIdle = now - this.#at.step > Math.max(IDLE.ms, IDLE.times * this.#latestStepMs)
+    const idleMs = Math.max(IDLE.ms, IDLE.times * this.#latestStepMs)
+    const [isIdle, isStalled] = [now - this.#at.step > idleMs, uncountedMs > idleMs && pendingMs === 0]
     const times = this.#times({ ...this.#recent, wallMs: wallMs + pendingMs, networkMs: networkMs + pendingMs })
-    return { ...times, seconds: Math.round((this.#total.wallMs + pendingMs) / 1000), ...(isIdle && { isIdle }) }
+    const seconds = Math.round((this.#total.wallMs + pendingMs) / 1000)
+    return { ...times, seconds, ...(isIdle && { isIdle }), ...(isStalled && { isStalled }) }
   }
 
   /** The times of the whole session; undefined without a step. */

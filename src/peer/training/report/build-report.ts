@@ -32,7 +32,14 @@ export function buildReport(
     const { status, report } = roster.get(peer) ?? {}
     const account = accounts.closed.get(peer) ?? report?.result?.account ?? status?.account
     // The row has the site's scores already, and what held only for a moment does not belong into it.
-    const { heldOut: _, isIdle: __, hasSpike: ___, ...lasting } = account ?? {}
+    const {
+      heldOut: _,
+      isIdle: _idle,
+      isStalled: _stalled,
+      without: _without,
+      hasSpike: _spike,
+      ...lasting
+    } = account ?? {}
     return account ? { account: lasting as Account } : {}
   }
   // A volunteer or a peer of a shared corpus may leave at any time, but its steps stay in the model.

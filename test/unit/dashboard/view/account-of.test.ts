@@ -65,6 +65,21 @@ test('sites that make no steps are waiting, and have no throughput and no time l
   }
 })
 
+test('a site whose script stands still is named, and not the one that was slowest before', t => {
+  const idle = { isIdle: true } as const
+  const accounts = {
+    a: { ...FAST, ...idle },
+    b: { ...FAST, ...idle, isStalled: true },
+    laptop: { ...SLOW, ...idle },
+  } as const
+  for (const { totals } of statesOf(accounts)) t.like(totals, { slowest: { name: 'b' } })
+})
+
+test('by invitation, a run that has lost a site before is not healthy', t => {
+  const [byInvitation] = statesOf({ a: { ...SLOW, without: 1 }, b: { ...SLOW, without: 1 } })
+  t.like(byInvitation!.health, { level: 'warning', sentence: 'Missing from the model: 1 site' })
+})
+
 test('every source shows a loss spike', t => {
   for (const { health } of statesOf({ a: SLOW, b: { ...SLOW, hasSpike: true } }))
     t.regex(health.sentence, /^Loss spike/)

@@ -5,6 +5,7 @@ import { departureWord } from '../../../../src/dashboard/page/figures.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { alertHistory, swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { largeReport } from '../../../support/large-swarm.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 import { stepEvent } from '../../run/records/events.ts'
 
@@ -99,6 +100,15 @@ test('the result of a finished run leaves out a peer that was lost', t => {
   const ends = ['ben', 'carl'].flatMap(by => [evaluation(by, 40, 5), stopped(by, 40)])
   const source = sourceOf([evaluation('anna', 0, 8), ...early, ...ends])
   t.is(swarmState(source.timeline.head, BEGIN + 99_000, viewContext(source)).totals.validationLoss, 5)
+})
+
+test('a finished run shows the validation losses of its report, which are the same in every directory', t => {
+  const report = largeReport(2)
+  const sites = report.sites.map((site, i) => ({ ...site, id: ['ben', 'carl'][i]! }))
+  const told: Recorded = { ...report, sites, type: 'report', omitted: 0, by: 'ben', time: BEGIN + 40_000 }
+  const source = sourceOf([...recorded(40, () => false), told, ...['anna', 'ben', 'carl'].map(by => stopped(by, 41))])
+  const { totals } = swarmState(source.timeline.head, BEGIN + 99_000, viewContext(source))
+  t.is(totals.validationLoss, (sites[0]!.after!.loss + sites[1]!.after!.loss) / 2)
 })
 
 test('a peer that comes back clears its alert, and the history keeps it at every later moment', async t => {
