@@ -49,7 +49,7 @@ function averagingWith(run: RunSpecification, algorithm: string): Averaging | un
     : undefined
 }
 
-const hasDeadline = ({ time, tokens }: RunSpecification): boolean => (time ?? tokens) !== undefined
+export const hasDeadline = ({ time, tokens }: RunSpecification): boolean => (time ?? tokens) !== undefined
 
 /**
  * Whether sites with their own data have a deadline. They cannot wait for their exchanges then, and on a slow link

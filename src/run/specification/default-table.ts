@@ -5,7 +5,7 @@ import { hasSiteExperts, mixtureOf, transformerOf } from '../../compute/models/r
 import { moments } from '../../compute/optim/adamw.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
-import { defaultAveraging } from './default-algorithm.ts'
+import { defaultAveraging, hasDeadline } from './default-algorithm.ts'
 import { defaultRate, longestWarmup, rateOfLength, stepsOfImages, tuningRate } from './default-rate.ts'
 import { type DefaultRule, type Facts, when } from './default-rule.ts'
 import { LEAST_STEPS, leastStepsOfLora, stepsOfEpochs } from './epoch-steps.ts'
@@ -93,8 +93,8 @@ function canPool(run: RunSpecification): boolean {
  */
 function lagsWithMomentum(run: RunSpecification): boolean {
   const { lora, siteExperts, stages, sgd } = runFeatures(run)
-  const { averaging, optimizer, time } = run
-  const isPaced = averaging.algorithm === 'sparse' && averaging.every === 'auto' && time === undefined
+  const { averaging, optimizer } = run
+  const isPaced = averaging.algorithm === 'sparse' && averaging.every === 'auto' && !hasDeadline(run)
   return isPaced && lora === true && !siteExperts && !stages && !sgd && optimizer.learningRate <= ADAPTER_RATE
 }
 

@@ -123,6 +123,7 @@ test('only an adapter at an ordinary rate, in a sparse run that waits for its li
     'optimizer: {beta1: 0.9}',
     'optimizer: {learningRate: 0.003}',
     'time: 600',
+    'tokens: 100000',
     'averaging: {every: 10}',
     'stages: 2',
     'adapter: {expert: true}',
