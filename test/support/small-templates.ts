@@ -9,7 +9,7 @@ export const templateWith = ({
 }: Partial<Record<'question' | 'answer' | 'end' | 'opening', string>>): string =>
   `{% for m in messages %}{% if m.role == 'assistant' %}a:${answer}${end}{% else %}${question}{% endif %}{% endfor %}{% if add_generation_prompt %}a:${opening}{% endif %}`
 
-/** As Qwen3.5's: thinking is off by default, and only the last answer has a thought. */
+/** In this template, as in Qwen3.5's, thinking is off by default, and only the last answer has a thought. */
 export const SWITCHED = templateWith({
   answer: '{% if loop.last %}<think>{{ m.reasoning_content }}</think>{% endif %}{{ m.content }}',
   opening: '<think>{% if not enable_thinking %}</think>{% endif %}',

@@ -10,5 +10,5 @@ export const MOSTLY = 0.5
 /** One figure is clearly above another if it exceeds it by this factor. */
 export const CLEARLY = 2
 
-/** It takes so many sites for one to stand out. Between two, nobody can tell whose link or data is the odd one. */
+/** A site can stand out only among this many. Between two, nobody can tell whose link or data is the odd one. */
 export const FEWEST_COMPARED = 3
