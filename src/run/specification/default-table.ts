@@ -94,7 +94,8 @@ function canPool(run: RunSpecification): boolean {
 function lagsWithMomentum(run: RunSpecification): boolean {
   const { lora, siteExperts, stages, sgd } = runFeatures(run)
   const { averaging, optimizer } = run
-  const isPaced = averaging.algorithm === 'sparse' && averaging.every === 'auto' && !hasDeadline(run)
+  const isPaced =
+    averaging.algorithm === 'sparse' && averaging.every === 'auto' && trainsTogether(run) && !hasDeadline(run)
   return isPaced && lora === true && !siteExperts && !stages && !sgd && optimizer.learningRate <= ADAPTER_RATE
 }
 

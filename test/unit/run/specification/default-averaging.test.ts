@@ -119,6 +119,8 @@ test('only an adapter at an ordinary rate, in a sparse run that waits for its li
   t.like(momentum(`${LORA}optimizer: {kind: adamw, learningRate: 0.0005}`), { beta1: 0.5 })
   t.like(momentum(LORA, false), { beta1: 0.9 })
   t.like(momentum(SPARSE), { beta1: 0.9 })
+  for (const unpaced of [LORA, `${LORA}sites: {pace: free}`])
+    t.like(resolveDefaults(parseSpecification(SPARSE + unpaced), { start: {} }).optimizer, { beta1: 0.9 }, unpaced)
   for (const more of [
     'optimizer: {beta1: 0.9}',
     'optimizer: {learningRate: 0.003}',
