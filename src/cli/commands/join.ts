@@ -91,9 +91,11 @@ async function join(
     given === undefined && (await mayAsk(context, options)) ? await askInvitation(terminalOf(process)) : undefined
   const text = given ?? pasted
   const { parseInvitation } = await import('../../run/access/invitation.ts')
+  const { defaultJoinerDirectory } = await import('../../peer/rounds/joiner-directory.ts')
   if (options.stay && round === undefined) {
     const invitation = text === undefined ? undefined : parseInvitation(text)
-    const directory = options.directory ?? (invitation?.run ? joinPath('runs', invitation.run) : USUAL_DIRECTORY)
+    const directory =
+      options.directory ?? (invitation?.run ? await defaultJoinerDirectory(invitation) : USUAL_DIRECTORY)
     const globals = ['json', 'quiet'].filter(flag => program.getOptionValue(flag)).map(flag => `--${flag}`)
     const args = [...globals, ...program.args]
     return await (await import('../sessions/stay.ts')).stay(context, options, { invitation, directory, args })
@@ -116,9 +118,8 @@ async function join(
     context.output.line(needsText(found, options))
   }
   const onWaiting = (message: string): void => context.output.line(message)
-  const usual = joinPath('runs', invitation.run ?? `joined-${invitation.address.slice(-12)}`)
-  const directory =
-    (round && process.env.MURMUR_DIRECTORY) || ((argument ?? pasted) === undefined ? directoryOfHost(usual) : usual)
+  const moved = (argument ?? pasted) === undefined ? directoryOfHost : undefined
+  const directory = (round && process.env.MURMUR_DIRECTORY) || (await defaultJoinerDirectory(invitation, moved))
   const admission = await openGate(options, context.signal)
   await showPeer(
     context,

@@ -1,6 +1,3 @@
-import { existsSync } from 'node:fs'
-import { readdir } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { lineageOf, readHistory } from '../../run/checkpoint/ancestors.ts'
@@ -11,7 +8,7 @@ import { inheritSites } from '../../run/checkpoint/earlier-sites.ts'
 import { inheritLocalState } from '../../run/checkpoint/inherit-local-state.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { replaceRun } from '../../run/checkpoint/replace-run.ts'
-import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { wasTrainedAlone } from '../../run/checkpoint/sharing.ts'
 import { currentRound, readRound, type StoredRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import {
@@ -114,30 +111,4 @@ async function stateToCarryOver(
   if (!source || hasOtherBase(source.specification, next)) return undefined
   const found = await deliveredState(source.directory, source.run)
   return found && stateFor(found.state, source.specification, next)
-}
-
-/**
- * Finds a joiner's directory from an earlier round. The default directory is named after the run that it first joined,
- * but each round has another id.
- * @param fetchRun fetches the run's specification; called only if other such directories exist
- * @returns the directory beside `path` that holds this run or one that led to it; else `path`
- */
-export async function joinerDirectory(
-  path: string,
-  run: string | undefined,
-  fetchRun: () => Promise<RunSpecification>,
-): Promise<string> {
-  if (!run || !basename(path).startsWith(run) || existsSync(path)) return path
-  const host = basename(path).slice(run.length)
-  const held = new Map<string, string>()
-  // A folder that is missing or cannot be read holds no run to continue.
-  for (const name of await readdir(dirname(path)).catch(() => [])) {
-    if (!/^[0-9a-f]{32}/.test(name) || name.slice(run.length) !== host) continue
-    const other = join(dirname(path), name)
-    // A damaged directory is passed over.
-    const specification = await readRunSpecification(runPaths(other)).catch(() => undefined)
-    if (specification) held.set(runId(specification), other)
-  }
-  const wanted = held.has(run) || held.size === 0 ? [run] : lineageOf(await fetchRun())
-  return wanted.map(id => held.get(id)).find(Boolean) ?? path
 }
