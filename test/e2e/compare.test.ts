@@ -103,7 +103,7 @@ test.serial(
 )
 
 test.serial('`compare` states its cost, resumes, measures each arm once, and reaches the report', async t => {
-  t.regex(summary, /Not checked.*\nNot compared with training alone.* compare /)
+  t.regex(summary, /\nNot compared with training alone.* compare /)
   const first = murmurInProcess('compare', lab, ...cpu)
   await first.printed(/train "alone" to step 150.*takes about.*Training alone/s)
   await t.throwsAsync(first.stop(), { any: true })

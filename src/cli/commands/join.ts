@@ -127,7 +127,7 @@ async function join(
       const init = { ...peerInit(options, directory, webSockets), reading, admission, ...hooks, onFound, onWaiting }
       return joinPeer(invitation, { ...init, chosen }, context.signal)
     },
-    options,
+    { ...options, isJoiner: true },
   )
 }
 
@@ -153,8 +153,9 @@ function needsText({ run, name, data, model, models, parameters }: FoundRun, opt
   const source = data.files.length > 0 ? `your own files of ${what}: --data` : `${what} that ships with murmur`
   const first = model.part && splitShardName(model.part, 0)
   const mayHostFirst = options.host?.includes(first ?? '') ?? (options.data !== undefined || data.files.length === 0)
+  const hasFiles = options.data !== undefined && data.files.length > 0
   const rows = pairs([
-    ['data', first && !mayHostFirst ? `none, as only the hosts of ${first} read any` : source],
+    ['data', first && !mayHostFirst ? `none, as only the hosts of ${first} read any` : hasFiles ? undefined : source],
     ['model', model.file === undefined ? `${model.kind}${size ?? ''}` : `your copy of ${model.file}: --model`],
     ...models.map(
       ({ key, file, bytes }) =>

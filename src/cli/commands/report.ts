@@ -47,10 +47,12 @@ async function showReport(
     return output.result(result, () => `Wrote ${file}`)
   }
   const { aloneText, reportText } = await import('../results/report-tables.ts')
-  const { notComparedText } = await import('../../tasks/facts/report-text.ts')
+  const { caveatsOf, notComparedText } = await import('../../tasks/facts/report-text.ts')
   const { statementText } = await import('../../tasks/facts/statement.ts')
+  const { lastStartText } = await import('../results/last-start.ts')
   const self = protection?.id
   const alone = arms ? aloneText(arms) : (demo ?? notComparedText(report, specification, { directory: path, self }))
-  const parts = [`Model ${report.model.slice(0, 16)}`, reportText(report, self), partners, alone]
+  const parts = [`Model ${report.model.slice(0, 16)}`, reportText(report, self), ...caveatsOf(report), partners, alone]
+  if (!output.json) parts.push(await lastStartText(read, signal))
   output.result(result, () => [...parts, statement && statementText(statement)].filter(Boolean).join('\n'))
 }

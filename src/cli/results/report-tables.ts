@@ -3,7 +3,7 @@ import { allSitesText, reportOverview } from '../../run/records/report-overview.
 import { type ReportTable, reportTable } from '../../run/records/report-table.ts'
 import { type Comparison, comparisonTables } from '../../tasks/compare/comparison.ts'
 import { textsOf } from '../../tasks/compare/comparison-page.ts'
-import { type AloneSection, caveatsOf } from '../../tasks/facts/report-text.ts'
+import type { AloneSection } from '../../tasks/facts/report-text.ts'
 import { printable } from '../../tasks/format.ts'
 import { truncate } from '../terminal/line.ts'
 import { pairs, table } from '../terminal/table.ts'
@@ -31,7 +31,7 @@ export function reportText(report: RunReport, self?: string | null): string {
   const body = overview
     ? [...lines(overview.distribution), '', ...lines(overview.notable), allSitesText(report)]
     : lines(reportTable(report))
-  return [heading, ...body, ...caveatsOf(report)].join('\n')
+  return [heading, ...body].join('\n')
 }
 
 export function aloneText({ advice, tables, notes }: AloneSection): string {

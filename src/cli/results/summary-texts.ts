@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import type { Recorded } from '../../core/events/telemetry.ts'
 import { lacksBestText } from '../../run/checkpoint/delivered-model.ts'
 import { bestModelText } from '../../run/records/best-scores.ts'
+import { countOf } from '../../run/records/merge-events.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { formatDuration, formatPercent } from '../../tasks/format.ts'
@@ -21,9 +22,20 @@ export class TimeSpent {
     // Waits before the first step belong to the start.
     const waited = this.#training && event.waited
     this.#training = { began: this.#training?.began ?? event.time - event.stepMs, ended: event.time }
-    this.#ms.steps += event.stepMs
-    this.#ms.network += waited?.networkMs ?? 0
-    this.#ms.sites += waited?.sitesMs ?? 0
+    const count = countOf(event)
+    this.#ms.steps += count * event.stepMs
+    this.#ms.network += count * (waited?.networkMs ?? 0)
+    this.#ms.sites += count * (waited?.sitesMs ?? 0)
+  }
+
+  get #total(): number {
+    const { began = 0, ended = 0 } = this.#session ?? {}
+    return Math.max(1, this.#ms.steps, ended - began)
+  }
+
+  /** The duration alone, or undefined before the first step. */
+  get duration(): string | undefined {
+    return this.#training && `took ${formatDuration(this.#total)}`
   }
 
   /** The duration and its shares as one line, or undefined before the first step. */
@@ -31,7 +43,7 @@ export class TimeSpent {
     const session = this.#session
     const training = this.#training
     if (!session || !training) return undefined
-    const total = Math.max(1, this.#ms.steps, session.ended - session.began)
+    const total = this.#total
     const others = Object.entries({
       'waiting for the network': this.#ms.network,
       'waiting for sites': this.#ms.sites,
@@ -39,8 +51,18 @@ export class TimeSpent {
       ending: session.ended - training.ended,
     }).flatMap(([cause, ms]) => (ms >= total / 100 ? `${formatPercent(ms / total)} ${cause}` : []))
     const steps = `${formatPercent(this.#ms.steps / total)} of the time in training steps`
-    return `took ${formatDuration(total)}: ${[steps, ...others].join(', ')}`
+    return `${this.duration}: ${[steps, ...others].join(', ')}`
   }
+}
+
+/** Whether some of the model was never averaged during training. @param times see `timesAveraged` */
+export const isPartlyAveraged = (times: number | undefined): boolean => times !== undefined && times < 0.995
+
+export function averagedText(times: number | undefined): string | undefined {
+  if (times === undefined) return undefined
+  if (isPartlyAveraged(times)) return `only ${formatPercent(times)} of the model was averaged during training`
+  const count = Math.round(times)
+  return `the whole model was averaged ${count === 1 ? 'once' : `${count} times`} during training`
 }
 
 /** Says which model the commands will take from the directory, where best/ has a lower loss than the final one. */

@@ -25,7 +25,7 @@ import { runFeatures } from '../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { predictsTokens, trainsTogether } from '../../run/specification/sites.ts'
 import { notComparedText } from '../../tasks/facts/report-text.ts'
-import { costText, formatBytes, formatCount, formatLoss, formatMetrics, formatPercent } from '../../tasks/format.ts'
+import { costText, formatCount, formatLoss, formatMetrics } from '../../tasks/format.ts'
 import type { ComputeOptions } from '../../tasks/options.ts'
 import { hasSecretAccess } from '../../tasks/secrets.ts'
 import { stalenessText } from '../../tasks/staleness-text.ts'
@@ -42,7 +42,7 @@ import {
   shareText,
   successorText,
 } from '../results/start-notes.ts'
-import { bestText, TimeSpent } from '../results/summary-texts.ts'
+import { averagedText, bestText, isPartlyAveraged, TimeSpent } from '../results/summary-texts.ts'
 import type { CommandContext } from '../terminal/context.ts'
 import { type PeerView, silentView } from '../terminal/peer-view.ts'
 import { privacyText } from '../terminal/render-peer.ts'
@@ -63,7 +63,7 @@ type PeerHooks = Required<Pick<LaunchInit, 'sinks' | 'onListening' | 'onReady'>>
 export async function showPeer(
   context: CommandContext,
   launch: (hooks: PeerHooks, webSockets?: OwnPage['gate']) => Promise<void>,
-  options?: PeerOptions & DashboardOption & ServeOption & SharedTextOption,
+  options?: PeerOptions & DashboardOption & ServeOption & SharedTextOption & { isJoiner?: boolean },
   compute: ComputeOptions | undefined = options,
 ): Promise<void> {
   const { output, interrupt, signal } = context
@@ -116,9 +116,9 @@ export async function showPeer(
         if (listening.continues)
           output.line(continuationText(listening.continues, invitation !== undefined && !listening.standing))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))
-        if (invitation) output.line(invitationText(listening, invitation))
+        if (invitation) output.line(invitationText(listening, invitation, options?.isJoiner))
         if (listening.standing) output.line(enrolmentText(listening))
-        noteReach(output, invitation)
+        if (!options?.isJoiner) noteReach(output, invitation)
         const joinUrl = page && (await admitPages(context, page, listening, resources, options))
         if (dashboard) dashboard.source.joinUrl = joinUrl
         view = await output.peerProgress({ shape: 'peer', specification })
@@ -176,8 +176,9 @@ async function requireUnredacted({ directory }: Listening): Promise<void> {
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-function invitationText({ specification, directory }: Listening, invitation: string): string {
-  if (hasSecretAccess()) return `The invitation is in ${runPaths(directory).invitations}`
+/** Says how others can join. A joiner's user has an invitation already, so it is only told where its own one is. */
+function invitationText({ specification, directory }: Listening, invitation: string, isJoiner = false): string {
+  if (isJoiner || hasSecretAccess()) return `The invitation is in ${runPaths(directory).invitations}`
   // The command shows a placeholder for the rule's file, because at a joiner its name is text from another peer.
   const hasRule = specification.averaging.algorithm === 'module'
   const { secure } = runFeatures(specification)
@@ -265,6 +266,7 @@ function outcome(summary: PeerSummary) {
   }
 }
 
+/** Returns the summary for a terminal. It leaves the figures on traffic, time and cost to `murmur report`. */
 async function outcomeText(
   summary: PeerSummary,
   { specification, directory, peer }: Listening,
@@ -273,8 +275,9 @@ async function outcomeText(
   const report = summary.report && (await wholeReport(summary.report, directory))
   const before = report?.sites.find(({ id }) => id === peer)?.before?.loss
   return () => {
-    const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
+    const { shards, validation, checkpoint, finalMean } = summary
     const cost = summary.lastStep && summary.cost && costOf(summary.cost)
+    const times = timesAveraged(summary)
     return [
       trains ? lengthText(summary, specification) : 'This member kept the model and did not train',
       shards.some(isExpert) && `hosted ${shards.filter(isExpert).join(', ')}`,
@@ -282,11 +285,9 @@ async function outcomeText(
         `validation loss ${validationText(validation, before)}${formatMetrics(validation.last.metrics, predictsTokens(specification))}`,
       summary.lastStep?.privacy && privacyText(summary.lastStep.privacy),
       finalMean && finalMeanText(finalMean),
-      exchanges.tried > 0 &&
-        `${exchanges.ok} of ${exchanges.tried} exchanges succeeded, ${formatBytes(bytesSent)} sent`,
-      averagedText(timesAveraged(summary)),
-      time.text,
-      cost && costText(cost, dataUnit(specification)),
+      isPartlyAveraged(times) && averagedText(times),
+      time.duration,
+      cost?.energy && costText(cost, dataUnit(specification)),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
       bestText(summary, specification, directory),
@@ -296,13 +297,6 @@ async function outcomeText(
       .filter(Boolean)
       .join('\n')
   }
-}
-
-function averagedText(times: number | undefined): string | undefined {
-  if (times === undefined) return undefined
-  if (times < 0.995) return `only ${formatPercent(times)} of the model was averaged during training`
-  const count = Math.round(times)
-  return `the whole model was averaged ${count === 1 ? 'once' : `${count} times`} during training`
 }
 
 /**

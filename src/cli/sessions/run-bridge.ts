@@ -218,7 +218,7 @@ export async function runBridge(
       const { specification, rule } = withRuleFile(externalSpecification(external, asked), init.rule, '.')
       return await startPeer(specification, { ...init, rule, nextRound }, over)
     },
-    options,
+    { ...options, isJoiner: role === 'joiner' },
   )
   external.lost.throwIfAborted()
 }

@@ -1,7 +1,7 @@
 import { dataUnit } from '../../core/events/data-unit.ts'
 import type { Recorded } from '../../core/events/telemetry.ts'
-import { isSplitShard } from '../../core/model/shard-layout.ts'
-import { healthOf } from '../../dashboard/view/health.ts'
+import { remember } from '../../core/math/remember.ts'
+import { HEALTHY, healthOf } from '../../dashboard/view/health.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -86,6 +86,8 @@ export function plainView(line: (text: string) => void, { shape, specification }
 
 const PLAIN_EVERY_MS = 5000
 const SWARM_EVERY_MS = 15_000
+/** The number of verdicts that a log remembers having printed. */
+const MOST_VERDICTS = 64
 
 /** Prints one line for all peers every 15 seconds of the events' own time, each warning once, and problems as they come and go. */
 function plainSwarmView(line: (text: string) => void, specification: RunSpecification | undefined): PeerView {
@@ -154,7 +156,17 @@ function plainPeerView(line: (text: string) => void, specification: RunSpecifica
     line(renderPlain(state, specification ?? {}, dataUnit(specification), swarm.recentLoss(state.peer)))
   }
   const readers = new Set<string>()
-  const looks = watchVerdict(swarm, text => line(text))
+  const verdicts = new Map<string, true>([[HEALTHY, true]])
+  let wasHealthy = true
+  const looks = watchVerdict(swarm, (text, level) => {
+    const isHealthy = level === 'healthy'
+    const isKnown = verdicts.has(text)
+    const hasEnded = swarm.summaries().every(({ result }) => result)
+    // Good health is news only after a problem, and a problem that returns needs its remedy only once.
+    if (!(isHealthy && wasHealthy && (isKnown || hasEnded))) line(isKnown && !isHealthy ? text.split('. ')[0]! : text)
+    remember(verdicts, text, true, MOST_VERDICTS)
+    wasHealthy = isHealthy
+  })
   let stopped = false
   return {
     write(event) {
@@ -168,8 +180,8 @@ function plainPeerView(line: (text: string) => void, specification: RunSpecifica
       // A peer that neither sees another nor expects one back waits for nobody.
       const isAlone = state.membership.live <= 1 && !state.progress?.slowest
       if (event.type === 'state' && event.state === 'lingering' && !event.detail && isAlone) return
-      // The peer that keeps a shard's copy fetches it again every minute, so only its first transfer is printed.
-      if (event.type === 'transfer' && event.content === 'parameters' && state.shards.some(isSplitShard)) {
+      // Peers fetch the model again for each candidate or copy, so only a peer's first transfer is printed.
+      if (event.type === 'transfer' && event.content === 'parameters') {
         if (readers.has(event.partner)) return
         readers.add(event.partner)
       }

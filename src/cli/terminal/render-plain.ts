@@ -64,6 +64,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
   switch (event.type) {
     case 'state':
       if (event.state === 'lingering' && !event.detail) return 'finished training; waiting for the other sites'
+      if ((event.state === 'stopping' || event.state === 'stopped') && !event.detail) return undefined
       return [printable([stateText(event.state), event.detail].filter(Boolean).join(': ')), percent(event.fraction)]
         .filter(Boolean)
         .join(', ')
@@ -73,8 +74,6 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return printable(
         `step ${event.step}  validation ${formatLoss(event.loss)}${formatMetrics(event.metrics, ofTokens)}`,
       )
-    case 'final-mean':
-      return finalMeanText(event)
     case 'warning':
       return printable(`warning: ${event.message}`)
     case 'trainer':
@@ -91,6 +90,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return event.kind === 'rollback' ? "went back to an earlier model, by the organizer's order" : undefined
     case 'pipeline':
       return measuredStalenessText(event)
+    case 'final-mean':
     case 'account':
     case 'concerns':
     case 'delivery':

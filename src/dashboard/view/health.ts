@@ -68,7 +68,7 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   return verdict('waiting', `Starting: ${peers(live.length)}`)
 }
 
-const HEALTHY = 'Healthy'
+export const HEALTHY = 'Healthy'
 
 /** Names the worst of the sites that say that too little of their change has been delivered. */
 function undelivered(states: readonly PeerState[]): string | undefined {

@@ -22,3 +22,21 @@ for (const shape of ['peer', 'swarm'] as const)
     const news = lines.filter(line => /warn|Loss not|Healthy/i.test(line))
     t.regex(news.join('\n'), /^.*warning: Look\n(Healthy\n)?Loss not finite.*\nHealthy$/)
   })
+
+test.serial("a peer's log names each reader of the model once, and says nothing of health without a problem", t => {
+  mock.timers.enable({ apis: ['setInterval'] })
+  mock.method(systemClock, 'now', () => 0)
+  t.teardown(() => mock.reset())
+  const lines: string[] = []
+  const view = plainView(line => lines.push(line), { shape: 'peer' })
+  const { by, time } = stepEvent({})
+  view.write(stepEvent({ step: 1, loss: 1 }))
+  mock.timers.tick(1000)
+  for (const partner of ['b', 'c', 'b'])
+    view.write({ type: 'transfer', content: 'parameters', partner, address: '', protocol: '', bytes: 1, by, time })
+  view.stop()
+  t.deepEqual(
+    lines.filter(line => !line.startsWith('step')),
+    ['b fetched the model, 1 B', 'c fetched the model, 1 B'],
+  )
+})

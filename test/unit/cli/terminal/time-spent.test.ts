@@ -9,3 +9,10 @@ test("the summary's shares count the start and the ending", t => {
     time.write(event as Recorded)
   t.regex(time.text!, /: 20% of the time in training steps, 10% waiting for sites, 30% starting, 40% ending$/)
 })
+
+test('a merged step of a long event log counts as often as the steps in it', t => {
+  const time = new TimeSpent()
+  for (const event of [{ time: 0 }, { type: 'step', stepMs: 1000, merged: 5, time: 10_000 }])
+    time.write(event as Recorded)
+  t.regex(time.text!, /: 50% of the time in training steps/)
+})
