@@ -318,27 +318,48 @@ test.serial('an enrolled site of 274e7199 keeps its rounds and their models', as
   }
 })
 
-for (const [release, round] of Object.entries({ '59cbaf19': 3, '22090865': 2 })) {
-  test.serial(`an enrolled site of ${release} trains the next round, and still redacts`, async t => {
+/** The enrolled sites of each release, with the flags of their services and whether they redact. */
+const REDACTING = { name: 'b', flags: '--data data/b.jsonl', replace: true }
+const ENROLLED = [
+  { release: '59cbaf19', round: 3, sites: [REDACTING] },
+  { release: '22090865', round: 2, sites: [REDACTING] },
+  // Its settings and the files of site c hold e-mail addresses, which have already left and so cause no question.
+  {
+    release: '17cda4d4',
+    round: 2,
+    sites: [REDACTING, { name: 'c', flags: '--data data/mail-b.jsonl', replace: false }],
+  },
+]
+
+for (const { release, round, sites } of ENROLLED) {
+  test.serial(`the enrolled sites of ${release} train the next round, and redact as before`, async t => {
     await enter(t, release)
     const parent = await storedId('weekly-a')
-    const organizer = await storedSite(t, 'weekly-a', 'start', '--round', 'next', '--min-sites', '2')
-    // The organizer has another port than it had, which is all that the site is told: it uses its stored ticket.
+    const organizer = await storedSite(t, 'weekly-a', 'start', '--round', 'next', '--min-sites', `${sites.length + 1}`)
+    // The organizer has another port than it had, which is all that a site is told: it uses its stored ticket.
     const [address] = (await organizer.printed(INVITATION)).split('#')
-    await fixIdentity('weekly-b', 'weekly-b')
-    const flags = ['--data', 'data/b.jsonl', '--bootstrap', address!, '--listen', '/ip4/127.0.0.1/tcp/0', ...CPU]
-    const site = spawnMurmur(t, ['join', '--stay', '-d', 'weekly-b', ...flags])
-    await site.object(({ message }) => message === `Joining round ${round}`)
+    const network = ['--bootstrap', address!, '--listen', '/ip4/127.0.0.1/tcp/0']
+    for (const { name } of sites) await fixIdentity(`weekly-${name}`, `weekly-${name}`)
+    const services = sites.map(({ name, flags }) =>
+      spawnMurmur(t, ['join', '--stay', '-d', `weekly-${name}`, ...flags.split(' '), ...network, ...CPU]),
+    )
+    for (const service of services) await service.object(({ message }) => message === `Joining round ${round}`)
     const printed = Object.values(await organizer.ended).join('\n')
     // The organizer of 22090865 is on its own list of enrolled sites.
-    t.notRegex(printed, /waiting for 3 peers/)
-    const [, model] = /^model ([0-9a-f]+), shared with site-b$/m.exec(printed)!
-    await site.object(({ result }) => Object(result).model?.startsWith(model))
-    t.regex(await text('weekly-b/run.yaml'), new RegExp(`^parent: .?${parent}`, 'm'))
-    t.like(JSON.parse(await text('weekly-b/own-data.json')), {
-      run: await storedId('weekly-a'),
-      reading: { redaction: { replace: true } },
-    })
+    t.false(printed.includes(`waiting for ${sites.length + 2} peers`))
+    const [, model, partners] = /^model ([0-9a-f]+), shared with (.+)$/m.exec(printed)!
+    t.deepEqual(
+      partners!.split(', ').sort(),
+      sites.map(({ name }) => `site-${name}`),
+    )
+    for (const [i, { name, replace }] of sites.entries()) {
+      await services[i]!.object(({ result }) => Object(result).model?.startsWith(model))
+      t.regex(await text(`weekly-${name}/run.yaml`), new RegExp(`^parent: .?${parent}`, 'm'))
+      t.like(JSON.parse(await text(`weekly-${name}/own-data.json`)), {
+        run: await storedId('weekly-a'),
+        reading: { redaction: { replace } },
+      })
+    }
   })
 }
 

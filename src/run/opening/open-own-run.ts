@@ -8,6 +8,7 @@ import { openDirectory, type RunDirectory, runPaths } from '../checkpoint/run-di
 import { readSharing, recordSharing } from '../checkpoint/sharing.ts'
 import { recordRequest } from '../checkpoint/stored-request.ts'
 import { type Continuation, changesOf, type Successor } from '../checkpoint/successor.ts'
+import { hasSentSettings } from '../migrations/sent-settings.ts'
 import { storeRouter } from '../model/run-router.ts'
 import { storeTokenizer } from '../model/run-tokenizer.ts'
 import { allowCopies } from '../model-files/allowed-copies.ts'
@@ -80,8 +81,9 @@ export async function openOwnRun(
   const { request, files, weights, router } = start
   const opening = decideOpening(await readDirectory(init.directory, request), request)
   const exposure = await founderExposure(opening, start, signal)
-  const remember =
-    exposure && (await confirmExposure(init.directory, exposure, { ...init, fingerprint: request.fingerprint }))
+  const shareSettings = init.shareSettings || (exposure && (await hasSentSettings(init.directory, exposure, files)))
+  const answers = { ...init, shareSettings, fingerprint: request.fingerprint }
+  const remember = exposure && (await confirmExposure(init.directory, exposure, answers))
   await confirmSameText(opening, start, init)
 
   const continues = await writeOpening(opening, init)
