@@ -91,6 +91,46 @@ def test_a_batch_gives_the_tokens_of_single_examples(config):
     assert model.evaluate(EXAMPLES, best=True)["values"][2:].tolist() == torch.cat(single).tolist()
 
 
+def lengths_read(model):
+    """Returns a list that gets the number of tokens of each pass."""
+    lengths = []
+    model.base.get_input_embeddings().register_forward_pre_hook(lambda _, args: lengths.append(args[0].shape[1]))
+    return lengths
+
+
+@pytest.mark.parametrize("config", CONFIGS, ids=lambda config: config["model_type"])
+def test_a_review_does_not_change_what_its_prompt_generates(config):
+    model, tokens = adapted(config), EXAMPLES[1]["tokens"]
+    expected = [model.next_logits(each, 1)["values"] for each in (tokens[:5], [*tokens[:5], 1])]
+    model.review(tokens, 5, 50)
+    found = [model.next_logits(each, 1)["values"] for each in (tokens[:5], [*tokens[:5], 1])]
+    torch.testing.assert_close(found, expected, atol=1e-4, rtol=1e-3)
+
+
+def test_a_reviewed_prompt_is_read_again_only_under_another_adapter():
+    model, tokens = adapted(GRANITE), EXAMPLES[1]["tokens"]
+    lengths, values = lengths_read(model), memoryview(model.parameters.clone().numpy())
+    model.choose_adapter("a", values)
+    for change in (lambda: None, lambda: model.set_adapter(values), lambda: model.choose_adapter("a", values)):
+        model.review(tokens, 5, 50)
+        change()
+        model.next_logits(tokens[:5], 1)
+    assert lengths == [8, 1, 8, 5, 8, 5]
+
+
+def test_a_review_without_room_for_its_cache_does_without():
+    model, tokens = adapted(GRANITE), EXAMPLES[1]["tokens"]
+    expected = model.review(tokens, 5, 50)["values"]
+
+    def exhaust(_, __, arguments):
+        if arguments["use_cache"]:
+            torch.empty(2**60)
+
+    model.base.register_forward_pre_hook(exhaust, with_kwargs=True)
+    torch.testing.assert_close(model.review(tokens, 5, 50)["values"], expected)
+    assert model.plan.rows == 4
+
+
 def test_out_of_memory_halves_the_micro_batch_and_keeps_the_gradient():
     model = adapted(GRANITE)
     expected = model.gradients(EXAMPLES)["values"].clone()

@@ -9,7 +9,7 @@ from typing import Any
 import torch
 from torch.nn.functional import cross_entropy
 from torch.nn.utils.rnn import pad_sequence
-from transformers import GenerationConfig
+from transformers import DynamicCache, DynamicLayer, GenerationConfig
 
 from . import Float16Overflow, Json, Refusal
 from .adapter import Adapter
@@ -33,6 +33,9 @@ class AdaptedModel:
         self.base, self.plan = base, plan
         self._device = plan.device.kind
         self._caches: dict[tuple[str | int | None, ...], Any] = {}
+        self._reviewed: dict[tuple[str | int | None, ...], Any] = {}
+        """The KV cache of the last review's prompt, if it has one, under the key that `_caches` would give it."""
+        self._keeps_reviews = True
         self.adapters: dict[str, torch.Tensor] = {}
         self.chosen: str | None = None
         self.loss_scale = LossScale(**loss_scale or {}) if plan.dtype == torch.float16 else None
@@ -55,12 +58,14 @@ class AdaptedModel:
     def set_adapter(self, values: memoryview) -> None:
         self.parameters.copy_(torch.frombuffer(values, dtype=torch.float32))
         self._caches.clear()
+        self._reviewed.clear()
 
     def choose_adapter(self, name: str, values: memoryview) -> None:
         """Switches among several adapters. Only an adapter's first request has `values`."""
         if values:
             self.adapters[name] = self._stored(values)
             self._caches = {key: cache for key, cache in self._caches.items() if key[0] != name}
+            self._reviewed.clear()
         if values or name != self.chosen:
             self.parameters.copy_(self.adapters[name])
             self.chosen = name
@@ -129,19 +134,35 @@ class AdaptedModel:
         self.adapter.refresh()
         return self._within_memory(measure)
 
+    @torch.no_grad()
     def review(self, tokens: list[int], first: int, symbols: int) -> Json:
-        """For each token from `first` on: the most probable one, its own log-probability, and the former's lead."""
+        """For each token from `first` on: the most probable one, its own log-probability, and the former's lead.
+
+        The prompt's KV cache is kept, because an evaluation often goes on to generate from that prompt.
+        """
 
         def compute() -> torch.Tensor:
-            [own] = self.passes.of([{"tokens": tokens, "trained": [i >= first for i in range(len(tokens))]}], 1)
-            found = []
-            for logits, targets in self._predict(own):
-                top, best = logits[:, :symbols].topk(2)
-                likelihood = -cross_entropy(logits[:, :symbols], targets, reduction="none")
+            self._reviewed.clear()
+            row, found = torch.tensor(tokens, device=self._device), []
+            wanted = torch.arange(first - 1, len(tokens) - 1, device=self._device)
+            forward = Logits(self.base, wanted, input_ids=row[None, :-1], use_cache=self._keeps_reviews)
+            for place, _, chunk in forward.chunks():
+                logits = self._checked(chunk)[:, :symbols]
+                top, best = logits.topk(2)
+                likelihood = -cross_entropy(logits, row[first:][place], reduction="none")
                 found.append(torch.stack([best[:, 0], likelihood, top[:, 0] - top[:, 1]], 1))
+            for key, cache in _cache_of(forward.output).items():
+                # Recurrent layers and sliding windows have forgotten their earlier states.
+                if first > 1 and type(cache) is DynamicCache and {*map(type, cache.layers)} == {DynamicLayer}:
+                    cache.crop(first - len(tokens))
+                    self._reviewed[(self.chosen, *tokens[: first - 1])] = {key: cache}
             return torch.cat(found)
 
-        return self._within_memory(compute)
+        def shrink() -> bool:
+            kept, self._keeps_reviews = self._keeps_reviews, False
+            return kept or self._shrink()
+
+        return self._within_memory(compute, shrink)
 
     @torch.no_grad()
     def next_logits(self, tokens: list[int], sequences: int) -> Json:
@@ -149,14 +170,13 @@ class AdaptedModel:
         return self._within_memory(partial(self._next_logits, tokens, sequences))
 
     def _next_logits(self, tokens: list[int], sequences: int) -> torch.Tensor:
-        cache = self._caches.pop((self.chosen, *tokens[:-1]), {})
+        known = (self.chosen, *tokens[:-1])
+        cache = self._caches.pop(known, None) or self._reviewed.pop(known, {})
         inputs = torch.tensor([tokens[-1:] if cache else tokens], device=self._device)
         wanted = torch.full((1,), inputs.shape[1] - 1, device=self._device)
         forward = Logits(self.base, wanted, input_ids=inputs, use_cache=True, **cache)
-        logits, output = self._checked(next(forward.chunks())[2]), forward.output
-        # transformers is moving to the first of these names.
-        key = next((key for key in ("cache", "past_key_values", "cache_params") if key in output), None)
-        self._caches[(self.chosen, *tokens)] = {key: output[key]} if key else {}
+        logits = self._checked(next(forward.chunks())[2])
+        self._caches[(self.chosen, *tokens)] = _cache_of(forward.output)
         if len(self._caches) > sequences:
             del self._caches[next(iter(self._caches))]
         return logits
@@ -203,8 +223,9 @@ class AdaptedModel:
 
     def _drop_recomputable(self) -> bool:
         """Frees what the device holds between requests and can compute again. Returns whether there was any."""
-        had_any = bool(self._caches)
+        had_any = bool(self._caches or self._reviewed)
         self._caches.clear()
+        self._reviewed.clear()
         return had_any
 
     def _shrink(self) -> bool:
@@ -239,6 +260,13 @@ class AdaptedModel:
                 raise Refusal("BACKEND_UNAVAILABLE", message)
             summary = self.plan.summary()
             notice = {"summary": summary, "notice": f"Memory ran out, so the batch was repeated. {summary}"}
+
+
+def _cache_of(output: Any) -> Json:
+    """Returns a pass's KV cache as the argument with which the model takes it back."""
+    # transformers is moving to the first of these names.
+    key = next((key for key in ("cache", "past_key_values", "cache_params") if key in output), None)
+    return {key: output[key]} if key else {}
 
 
 class RowLimit:
