@@ -3,7 +3,6 @@ import { sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
 import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import { usage } from '../../core/errors.ts'
-import { threadShare } from '../../core/machine/machine-share.ts'
 import type { StagedModel } from '../../pretrained/blocks/staged-model.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { type AnyModel, loadWhole, type StreamedModel } from '../../pretrained/streamed-model.ts'
@@ -88,10 +87,10 @@ export async function evaluatePretrained(
 ): Promise<TextEvaluation> {
   requireFollowed(options)
   const { signal } = context
-  const { backend, threads = await threadShare(), weights: wanted = defaultWeights(model) } = options
+  const { backend, weights: wanted = defaultWeights(model) } = options
   if (wanted === 'float32' && !(await choosePytorch(backend, { isBuiltIn: !model.base.outlined, suits: false })))
     return await evaluateText({ ...(await loadWhole(model)), path: model.path }, options, signal)
-  return await textLoss(context, model, { ...options, threads })
+  return await textLoss(context, model, options)
 }
 
 /**

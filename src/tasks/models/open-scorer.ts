@@ -43,10 +43,11 @@ const MOST_EXACT = 250e6
 export async function openScorer(
   command: TaskContext,
   model: AnyModel,
-  { backend, threads, strict, weights: asked, borrow }: ScorerOptions,
+  { backend, threads: given, strict, weights: asked, borrow }: ScorerOptions,
   context: number,
   sequences = 1,
 ): Promise<{ generator: TokenGenerator; weights: string }> {
+  const threads = given ?? (await threadShare())
   if (isStaged(model)) {
     const { generateThroughHosts } = await import('./through-hosts.ts')
     const options = { backend, threads, strict, borrow, weights: asked, builtInWeights: defaultWeights(model) }

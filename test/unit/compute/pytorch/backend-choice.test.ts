@@ -6,6 +6,7 @@ import type { CommandContext } from '../../../../src/cli/terminal/context.ts'
 import { silentTask } from '../../../../src/cli/terminal/task-view.ts'
 import { PythonWorker } from '../../../../src/compute/pytorch/python-worker.ts'
 import { hashFile } from '../../../../src/core/files/hash-file.ts'
+import { threadShare } from '../../../../src/core/machine/machine-share.ts'
 import { processorTime } from '../../../../src/core/machine/processor-time.ts'
 import { systemClock } from '../../../../src/core/time/clock.ts'
 import type { Listening } from '../../../../src/peer/starting/setup/run-role.ts'
@@ -174,4 +175,11 @@ test('the closing check for personal details uses the backend that trained', asy
   const where = { directory, specification: await readRunSpecification(runPaths(directory)) } as Listening
   await checkAfterTraining(context, where, { backend: 'pytorch' })
   t.regex(readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1'), /"task":"review"/)
+})
+
+test("an evaluation of examples computes on the machine's share of cores by default", async t => {
+  scriptPython({ load: {} })
+  const args = [await tinyModelFolder(t), '--data', data, '--backend', 'pytorch']
+  await t.throwsAsync(murmurInProcess('evaluate', ...args).ended, { message: /the driver failed/ })
+  t.regex(readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1'), new RegExp(`"threads":${await threadShare()},`))
 })
