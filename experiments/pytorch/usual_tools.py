@@ -3,9 +3,11 @@
 Each function imports only what it needs, since importing is part of the wait.
 """
 
+import signal
 import sys
 import tempfile
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -67,13 +69,21 @@ def data() -> None:
 
 
 def train() -> None:
+    import torch
     from peft import LoraConfig, get_peft_model
 
     adapter = LoraConfig(task_type="CAUSAL_LM", r=RANK, lora_alpha=ALPHA, target_modules="all-linear")
     trainer = trainer_of(get_peft_model(base_model(), adapter), "train.jsonl")
     trainer.evaluate(trainer.train_dataset.select(range(VALIDATED)))
     trainer.train()
-    print('{"type":"step"}', flush=True)
+    # The lines are those of murmur, which writes its checkpoint after an interrupt.
+    with suppress(KeyboardInterrupt):
+        print('{"type":"step"}', flush=True)
+        signal.pause()
+    print('{"state":"stopping"}', flush=True)
+    trainer.save_model("checkpoint")
+    torch.save(trainer.optimizer.state_dict(), "checkpoint/optimizer.pt")
+    print('{"type":"checkpoint"}', flush=True)
 
 
 def evaluate() -> None:

@@ -5,6 +5,7 @@
  *
  *   node experiments/waits/main.ts <empty folder> [--murmur <bin/murmur.js of an installation>] [--wordnet <folder>]
  *
+ * With `--pytorch <RNNLG's folder>`, it times the PyTorch backend on other inputs, and needs only the `python`.
  * With `--only <pattern>`, such as 'large export', it repeats some rows in the folder of a whole run.
  */
 import { execFileSync } from 'node:child_process'
@@ -13,13 +14,9 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { cacheDirectory } from '../../src/core/files/cache-directory.ts'
-import { writeExamples } from './inputs.ts'
+import { definitions, sentences, writeExamples } from './inputs.ts'
 import { type Cost, Watched } from './watched.ts'
 
-const INPUTS = {
-  small: { base: 'distilbert/distilgpt2', examples: 400 },
-  large: { base: 'HuggingFaceTB/SmolLM2-360M-Instruct', examples: Infinity },
-}
 const ADDRESS = '127.0.0.1:18788'
 const BOOK = join(import.meta.dirname, '../../texts/moby-dick/chapter-054.txt')
 
@@ -28,10 +25,17 @@ const { values, positionals } = parseArgs({
   options: {
     murmur: { type: 'string', default: join(import.meta.dirname, '../../bin/murmur.js') },
     wordnet: { type: 'string', default: '/usr/share/wordnet' },
+    pytorch: { type: 'string' },
     only: { type: 'string', default: '' },
   },
 })
 const [folder, bin, wordnet] = [resolve(positionals[0]!), resolve(values.murmur), resolve(values.wordnet)]
+const rnnlg = values.pytorch && resolve(values.pytorch)
+
+const INPUTS = {
+  small: { base: rnnlg ? 'openai-community/gpt2' : 'distilbert/distilgpt2', examples: 400 },
+  large: { base: 'HuggingFaceTB/SmolLM2-360M-Instruct', examples: Infinity },
+}
 
 const words = (line: string): string[] => line.split(' ')
 const murmur = (line: string): string[] => [process.execPath, bin, ...words(line)]
@@ -74,9 +78,19 @@ async function after(preparation: string[], command: string[]): Promise<Cost> {
   return await whole(command)
 }
 
-async function firstStep(command: string[]): Promise<Cost> {
+/** Times a training's first step, and the checkpoint that it writes when it is interrupted then. */
+async function firstStep(command: string[]): Promise<Record<'step' | 'checkpoint', Cost>> {
   await using training = new Watched(command)
-  return await training.until('"type":"step"')
+  const step = await training.until('"type":"step"')
+  training.interrupt()
+  const before = await training.until('"state":"stopping"')
+  return { step, checkpoint: sum(await training.until('"type":"checkpoint"'), before, -1) }
+}
+
+/** Returns a function that runs `work` at its first call only, so that two rows can share a command. */
+function once<T>(work: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined
+  return () => (result ??= work())
 }
 
 async function checkpoint(command: string[]): Promise<Cost> {
@@ -119,6 +133,10 @@ type Row = [murmur: () => Promise<Cost>, other: () => Promise<Cost>]
 function rowsOf(base: string): Record<string, Row> {
   // Before its first step, a run of this length scores the base on 32 examples.
   const flags = '--steps 32 --wait-for 1 --listen /ip4/127.0.0.1/tcp/0 --no-mdns'
+  const compute = `--threads 1 --backend ${rnnlg ? 'pytorch' : 'auto'}`
+  const start = murmur(`start --base ${base} --data train.jsonl -d run ${flags} --no-redact ${compute} --json`)
+  const trainings = [start, python(`train ${base}`)].map(command => once(() => firstStep(command)))
+  const ofTraining = (wait: 'step' | 'checkpoint') => trainings.map(run => async () => (await run())[wait]) as Row
   const serve = murmur(`serve int8.gguf --threads 1 --port ${ADDRESS.split(':')[1]}`)
   const quantize = words('llama-quantize float16.gguf llama.gguf Q8_0 1')
   // `murmur quantize` measures the loss on four texts of 512 tokens, before and after.
@@ -126,17 +144,19 @@ function rowsOf(base: string): Record<string, Row> {
     ...words(`llama-perplexity -m ${file} -t 1 -c 512 --chunks 4 -f`),
     BOOK,
   ]
-  return {
+  const ofBothBackends: Record<string, Row> = {
     data: [() => whole(murmur(`data train.jsonl --base ${base}`)), () => whole(python(`data ${base}`))],
-    'first step': [
-      () => firstStep(murmur(`start --base ${base} --data train.jsonl -d run ${flags} --no-redact --threads 1 --json`)),
-      () => firstStep(python(`train ${base}`)),
-    ],
+    'first step': ofTraining('step'),
+    "adapter's checkpoint": ofTraining('checkpoint'),
     evaluate: [
-      () => whole(murmur('evaluate run --data test.jsonl --answers 0 --threads 1')),
+      () => whole(murmur(`evaluate run --data test.jsonl --answers 0 ${compute}`)),
       () => after(murmur('export run --peft adapter --force'), python(`evaluate ${base}`)),
     ],
     export: [() => whole(murmur('export run --huggingface merged --force')), () => whole(python(`export ${base}`))],
+  }
+  if (rnnlg) return ofBothBackends
+  return {
+    ...ofBothBackends,
     'export in int8': [
       () =>
         after(
@@ -149,7 +169,7 @@ function rowsOf(base: string): Record<string, Row> {
       () => whole(murmur('quantize float16.gguf -o measured.gguf --threads 1 --force')),
       () => whole(perplexity('float16.gguf'), quantize, perplexity('llama.gguf')),
     ],
-    checkpoint: [() => checkpoint(python(`checkpoint ${base}`)), () => checkpoint(python(`save ${base}`))],
+    "loop's checkpoint": [() => checkpoint(python(`checkpoint ${base}`)), () => checkpoint(python(`save ${base}`))],
     'new server': [
       () => firstAnswer(serve),
       async () => sum(await importIntoOllama(), await firstAnswer(ollama('serve'))),
@@ -158,12 +178,12 @@ function rowsOf(base: string): Record<string, Row> {
   }
 }
 
-const shown = ({ cpu, idle }: Cost): string => `${cpu.toFixed(1)} (${idle.toFixed(1)} idle)`
+const shown = ({ cpu, idle }: Cost): string => `${cpu.toFixed(2)} (${idle.toFixed(1)} idle)`
 
 for (const [size, { base, examples }] of Object.entries(INPUTS)) {
   mkdirSync(join(folder, size), { recursive: true })
   process.chdir(join(folder, size))
-  writeExamples(wordnet, examples)
+  writeExamples(rnnlg ? sentences(rnnlg) : definitions(wordnet), examples)
   for (const [name, [own, other]] of Object.entries(rowsOf(base)))
     if (new RegExp(values.only).test(`${size} ${name}`))
       console.log(`${size} ${name}: murmur ${shown(await own())}, the other ${shown(await other())}`)

@@ -94,9 +94,14 @@ export class Watched implements AsyncDisposable {
     return { ...this.cost, output: lines.join('\n') }
   }
 
-  /** Interrupts the command as Ctrl-C does, and waits for its end. */
+  /** Interrupts the command as Ctrl-C does, but only once, because a second interrupt would skip its checkpoint. */
+  interrupt(): void {
+    if (!this.#child.killed) this.#child.kill('SIGINT')
+  }
+
+  /** Interrupts the command, and waits for its end. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#child.kill('SIGINT')
+    this.interrupt()
     await this.#closed
   }
 
