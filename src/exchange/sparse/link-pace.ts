@@ -10,6 +10,12 @@ import type { SharedSum, SparseComponents } from './shared-sum.ts'
  */
 const TAUGHT_BYTES = 10
 
+/**
+ * The factor by which a link needs longer than its rate suggests. Updates leave in turns, take only a share of their
+ * time, and carry notes beside their entries.
+ */
+const OVERHEAD = 1.5
+
 /** The most by which the links slow the steps down, whatever other sites claim. */
 const MOST_SLOWDOWN = 100
 
@@ -35,11 +41,11 @@ export const isLongWait = (totalMs: number, computeMs: number): boolean =>
   totalMs > Math.max(LONG_WAIT.ms, LONG_WAIT.slowdown * computeMs)
 
 /**
- * Returns the bytes that a site should be able to send each other site over a run.
+ * Returns the bytes that a site's link should have time to carry to each other site over a run.
  * @param passBytes the most bytes that one update of every range has. A step sends no more than that.
  */
 const taughtBytes = (values: number, steps: number, passBytes: number): number =>
-  Math.min(TAUGHT_BYTES * values, steps * passBytes)
+  OVERHEAD * Math.min(TAUGHT_BYTES * values, steps * passBytes)
 
 /** Returns the milliseconds that a run's steps take with their waits, if a link carries `rate` bytes a millisecond to each site. */
 export function pacedMs(run: Record<'values' | 'steps' | 'passBytes' | 'computeMs', number>, rate: number): number {
@@ -105,10 +111,14 @@ export class LinkPace {
     return this.#step > step ? Math.max(0, at + stepMs - this.#c.clock.now()) : 0
   }
 
-  /** Whether this site's first updates are slow to arrive, in a run so short that its first steps matter. */
+  /** Whether these are the first steps of a run so short that they matter. */
+  get isEarly(): boolean {
+    return this.#counted > 0 && this.#counted <= PROBE.steps && this.#steps <= PROBE.longestRun
+  }
+
+  /** Whether this site's first updates are slow to arrive. */
   get #isProbing(): boolean {
-    const isEarly = this.#counted <= PROBE.steps && this.#steps <= PROBE.longestRun
-    return isEarly && this.#c.feeds.flightMs > Math.max(PROBE.leastMs, median(this.#computed) / 2)
+    return this.isEarly && this.#c.feeds.flightMs > Math.max(PROBE.leastMs, median(this.#computed) / 2)
   }
 
   /** Whether steps of this length, with all waits, are too quick for this site's link. */

@@ -125,7 +125,7 @@ export class Schedule {
     this.period = this.longestPeriod = every === 'auto' ? USUAL_PERIOD : every
     this.#longest = components.ranges.reduce((a, b) => (b.length > a.length ? b : a))
     this.pace = new LinkPace(components, components.ranges.length * bytesFor(this.#longest, DENSITY.most))
-    this.#bytes = Math.max(BYTES.firstLeast, BYTES.first * this.#longest.length)
+    this.#bytes = this.#firstBytes
   }
 
   /** The current density and period, and what limits them, for the site's status and report. */
@@ -194,7 +194,8 @@ export class Schedule {
     // The link's budget follows the sizes that are sent, so it is not stored while less is sent on purpose.
     if (joining?.()) return Math.max(BYTES.least, Math.min(wanted, this.#bytes / WHILE_JOINING))
     // Likewise an empty update, as the first ones are, must not make a fast link seem slow.
-    const least = this.#headroom === 1 ? this.#bytes : BYTES.least
+    // Tiny updates would not show a slow link either, and the first steps would then pass without waiting for it.
+    const least = this.#headroom === 1 ? this.#bytes : this.pace.isEarly ? this.#firstBytes : BYTES.least
     this.#bytes = Math.max(least, Math.min(this.#longest.length, wanted))
     return this.#bytes
   }
@@ -220,6 +221,10 @@ export class Schedule {
   get isStarved(): boolean {
     const isSparse = 2 * this.density(this.#longest, this.#bytes) < this.density(this.#longest, Infinity)
     return isSparse && !this.#c.feeds.hasRoom(this.intervalMs)
+  }
+
+  get #firstBytes(): number {
+    return Math.max(BYTES.firstLeast, BYTES.first * this.#longest.length)
   }
 
   /** The part of `intervalMs` in which updates may occupy the link. */
