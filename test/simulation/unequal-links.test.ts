@@ -78,7 +78,8 @@ const waited = (run: Run, id: string, first = 0): number =>
 
 test('the steps of a short run wait for a slow link, until it has carried ten bytes a parameter to each site', async t => {
   const [fast, slow] = [await train(0.05, {}, { steps: 100 }), await train(20, {}, { steps: 100 })]
-  const linkSeconds = 10 * 2 * 20 * STEP
+  // A link needs half as long again as its rate suggests.
+  const linkSeconds = 1.5 * 10 * 2 * 20 * STEP
   t.log(fast.accuracy.a, slow.accuracy.a, waited(slow, 'a'), deliveryOf(fast, 'a'), deliveryOf(slow, 'a'))
   t.is(waited(fast, 'a'), 0)
   for (const id of 'abc')

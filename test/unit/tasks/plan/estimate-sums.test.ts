@@ -29,7 +29,7 @@ test('a plan under sparse counts the wait for ten bytes a parameter, unless the 
     return Math.round(estimateRun(run, times, { count: 10, speed: 1, bandwidth: 20, latency: 25 }).ms.network / 60_000)
   }
   t.deepEqual(
-    [minutes('steps: 100'), minutes('steps: 2000'), minutes('steps: 100', '5'), minutes('time: 50')],
-    [12, 0, 0, 0],
+    [minutes('steps: 100'), minutes('steps: 3000'), minutes('steps: 100', '5'), minutes('time: 50')],
+    [18, 0, 0, 0],
   )
 })
