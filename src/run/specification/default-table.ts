@@ -20,6 +20,8 @@ import { isUnset } from './unset-keys.ts'
 const ADAPTER_RATE = 0.001
 /** Adam's first decay where `lagsWithMomentum`: docs/internals/decisions/measured-defaults.md#training. */
 const SHORT_MOMENTUM = 0.5
+/** The highest learning rate at which that decay has been measured. */
+const SHORT_MOMENTUM_RATE = 0.003
 /** The learning rate of a soft prompt, which has to move as far as embeddings lie apart. */
 const PROMPT_RATE = 0.01
 /** Seconds for an exchange of adapters: it waits for a step on both sides, which takes long with a large base. */
@@ -96,7 +98,7 @@ function lagsWithMomentum(run: RunSpecification): boolean {
   const { averaging, optimizer } = run
   const isPaced =
     averaging.algorithm === 'sparse' && averaging.every === 'auto' && trainsTogether(run) && !hasDeadline(run)
-  return isPaced && lora === true && !siteExperts && !stages && !sgd && optimizer.learningRate <= ADAPTER_RATE
+  return isPaced && lora === true && !siteExperts && !stages && !sgd && optimizer.learningRate <= SHORT_MOMENTUM_RATE
 }
 
 /** Returns a rule that gives these algorithms their paper's setting, so that a paper's name means that paper. */

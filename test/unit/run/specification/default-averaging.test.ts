@@ -116,14 +116,14 @@ test('only an adapter at an ordinary rate, in a sparse run that waits for its li
   const momentum = (yaml: string, isLoraOnGpu = true) =>
     resolveDefaults(parseSpecification(`sites: {}\n${yaml}`), { start: { parameters: 6e6, isLoraOnGpu } }).optimizer
   t.like(momentum(LORA), { beta1: 0.5 })
-  t.like(momentum(`${LORA}optimizer: {kind: adamw, learningRate: 0.0005}`), { beta1: 0.5 })
+  t.like(momentum(`${LORA}optimizer: {kind: adamw, learningRate: 0.003}`), { beta1: 0.5 })
   t.like(momentum(LORA, false), { beta1: 0.9 })
   t.like(momentum(SPARSE), { beta1: 0.9 })
   for (const unpaced of [LORA, `${LORA}sites: {pace: free}`])
     t.like(resolveDefaults(parseSpecification(SPARSE + unpaced), { start: {} }).optimizer, { beta1: 0.9 }, unpaced)
   for (const more of [
     'optimizer: {beta1: 0.9}',
-    'optimizer: {learningRate: 0.003}',
+    'optimizer: {learningRate: 0.004}',
     'time: 600',
     'tokens: 100000',
     'averaging: {every: 10}',
