@@ -129,11 +129,6 @@ export class Feeds {
     )
   }
 
-  /** The milliseconds beyond a round trip for which an update has been on its way to most sites. */
-  get flightMs(): number {
-    return lowerMedian(this.#direct.map(({ meter }) => meter?.flightMs(this.#c.clock.now()) ?? 0))
-  }
-
   /** The site whose link limits the size of updates. If all paths are alike, it is this site. */
   get bottleneck(): PeerId {
     return this.slow[0] ?? this.#c.transport.id

@@ -25,11 +25,8 @@ const LEFT_BEHIND = 2
 /** A link that was the limit stays so while it is busy for this share of a step, so that the pace does not flap. */
 const STILL_LIMITED = 1 / 2
 
-/**
- * It takes a few updates until the sites know their links and each other's. So in the first `steps` of a run of up to
- * `longestRun`, a step takes up to `slowdown` times as long while an update is overdue by `leastMs` or half a step.
- */
-const PROBE = { steps: 10, longestRun: 200, slowdown: 8, leastMs: 250 }
+/** The first `steps` of a run of up to `longestRun` teach much, so their updates must show a slow link soon. */
+const EARLY = { steps: 10, longestRun: 200 }
 
 /** The number of recent steps from which the time of computing is taken. */
 const RECENT = 16
@@ -55,7 +52,7 @@ export function pacedMs(run: Record<'values' | 'steps' | 'passBytes' | 'computeM
 
 export interface LinkPaceComponents extends SparseComponents {
   sum: Pick<SharedSum, 'claimsOf'>
-  feeds: Pick<Feeds, 'sendingRate' | 'flightMs'>
+  feeds: Pick<Feeds, 'sendingRate'>
 }
 
 /**
@@ -107,18 +104,12 @@ export class LinkPace {
   /** The milliseconds for which the next step should wait. */
   get waitMs(): number {
     const { at = -Infinity, step = 0 } = this.#released ?? {}
-    const stepMs = this.pacing?.stepMs ?? (this.#isProbing ? PROBE.slowdown * median(this.#computed) : 0)
-    return this.#step > step ? Math.max(0, at + stepMs - this.#c.clock.now()) : 0
+    return this.pacing && this.#step > step ? Math.max(0, at + this.stepMs - this.#c.clock.now()) : 0
   }
 
   /** Whether these are the first steps of a run so short that they matter. */
   get isEarly(): boolean {
-    return this.#counted > 0 && this.#counted <= PROBE.steps && this.#steps <= PROBE.longestRun
-  }
-
-  /** Whether this site's first updates are slow to arrive. */
-  get #isProbing(): boolean {
-    return this.isEarly && this.#c.feeds.flightMs > Math.max(PROBE.leastMs, median(this.#computed) / 2)
+    return this.#counted > 0 && this.#counted <= EARLY.steps && this.#steps <= EARLY.longestRun
   }
 
   /** Whether steps of this length, with all waits, are too quick for this site's link. */
