@@ -139,11 +139,11 @@ export class LinkMeter {
   }
 
   isCongested(intervalMs: number, now: number): boolean {
-    return this.flightMs(now) + this.#roundTripMs > CONGESTED * this.#goalMs(intervalMs)
+    return this.#flightMs(now) + this.#roundTripMs > CONGESTED * this.#goalMs(intervalMs)
   }
 
   /** Returns the milliseconds beyond a round trip for which the oldest unconfirmed update has been under way. */
-  flightMs(now: number): number {
+  #flightMs(now: number): number {
     const [oldest] = this.#flying.values()
     return Math.max(0, now - (oldest?.at ?? now) - this.#roundTripMs)
   }
