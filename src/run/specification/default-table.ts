@@ -94,11 +94,11 @@ function canPool(run: RunSpecification): boolean {
  * links, as one with a deadline or a fixed period does not.
  */
 function lagsWithMomentum(run: RunSpecification): boolean {
-  const { lora, siteExperts, stages, sgd } = runFeatures(run)
+  const { lora, siteExperts, sgd } = runFeatures(run)
   const { averaging, optimizer } = run
   const isPaced =
     averaging.algorithm === 'sparse' && averaging.every === 'auto' && trainsTogether(run) && !hasDeadline(run)
-  return isPaced && lora === true && !siteExperts && !stages && !sgd && optimizer.learningRate <= SHORT_MOMENTUM_RATE
+  return isPaced && lora === true && !siteExperts && !sgd && optimizer.learningRate <= SHORT_MOMENTUM_RATE
 }
 
 /** Returns a rule that gives these algorithms their paper's setting, so that a paper's name means that paper. */

@@ -117,6 +117,7 @@ test('only an adapter at an ordinary rate, in a sparse run that waits for its li
     resolveDefaults(parseSpecification(`sites: {}\n${yaml}`), { start: { parameters: 6e6, isLoraOnGpu } }).optimizer
   t.like(momentum(LORA), { beta1: 0.5 })
   t.like(momentum(`${LORA}optimizer: {kind: adamw, learningRate: 0.003}`), { beta1: 0.5 })
+  t.like(momentum(`${LORA}stages: 2`), { beta1: 0.5 })
   t.like(momentum(LORA, false), { beta1: 0.9 })
   t.like(momentum(SPARSE), { beta1: 0.9 })
   for (const unpaced of [LORA, `${LORA}sites: {pace: free}`])
@@ -127,7 +128,6 @@ test('only an adapter at an ordinary rate, in a sparse run that waits for its li
     'time: 600',
     'tokens: 100000',
     'averaging: {every: 10}',
-    'stages: 2',
     'adapter: {expert: true}',
   ])
     t.like(momentum(LORA + more), { beta1: 0.9 }, more)
