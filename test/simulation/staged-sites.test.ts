@@ -14,7 +14,11 @@ for (const R of [5, 17])
       t.log({ time: { one: one.time, three: three.time, unsplit: unsplit.time }, odd: { staged, whole } })
       t.true(three.time <= Math.max(2 * one.time, one.time + unsplit.time))
       t.true(staged >= Math.max(0.8, whole - 0.05))
-      t.deepEqual(three.all('warning'), [])
+      // The sites say how long a run will take that waits for its links.
+      t.deepEqual(
+        three.all('warning').filter(({ message }) => !message.startsWith('The run will take')),
+        [],
+      )
     },
   )
 
