@@ -69,12 +69,9 @@ test('a site that only catches up is not blamed', async t => {
   t.falsy(deliveryOf(run, 'c').takesMerged)
 })
 
-/** The seconds for which a site's steps waited for the network, without the `first` ones. */
-const waited = (run: Run, id: string, first = 0): number =>
-  run
-    .all(id, 'step')
-    .slice(first)
-    .reduce((sum, { waited }) => sum + (waited?.networkMs ?? 0), 0) / 1000
+/** The seconds for which a site's steps waited for the network. */
+const waited = (run: Run, id: string): number =>
+  run.all(id, 'step').reduce((sum, { waited }) => sum + (waited?.networkMs ?? 0), 0) / 1000
 
 test('the steps of a short run wait for a slow link, until it has carried ten bytes a parameter to each site', async t => {
   const [fast, slow] = [await train(0.05, {}, { steps: 100 }), await train(20, {}, { steps: 100 })]
@@ -96,8 +93,9 @@ for (const [name, ratio, sites, settings] of [
 ] as const) {
   test(`no step waits for a link if ${name}`, async t => {
     const run = await train(ratio, sites, settings)
-    // A site waits for a slow link in its first steps, until it has heard of the others' links.
-    for (const id of 'abc') t.true(waited(run, id, 15) < 1 && waited(run, id) < 8, `${waited(run, id)}`)
+    // A site whose own link is slow may stop once for its backlog, and the others then wait for that site.
+    const most = 'c' in sites ? 8 : 1
+    for (const id of 'abc') t.true(waited(run, id) < most, `${waited(run, id)}`)
   })
 }
 
