@@ -1,6 +1,7 @@
 import json
 import re
 import time
+from pathlib import Path
 
 import pytest
 import torch
@@ -108,7 +109,7 @@ def test_a_loop_that_comes_after_the_end_gets_the_model_from_a_keeper(spawn):
     optimizer = torch.optim.Adam(model.parameters(), 0.02)
     with murmur_mesh.start(model, optimizer, settings=PATIENT, total_steps=20, name="a", **LOCAL) as swarm:
         keeper = spawn(*murmur_command(), "join", swarm.invitation, "--no-train", "--listen", LOOPBACK, "--no-mdns")
-        invitation = printed(keeper, r"'(/ip4/.*)'")
+        invitation = Path(printed(keeper, r"The invitation is in (.+)")).read_text().split()[0]
         until(lambda: events(swarm.directory, "membership"))
         for _ in range(20):
             swarm.step(train_step(model, optimizer))
