@@ -14,9 +14,9 @@ for (const R of [5, 17])
       t.log({ time: { one: one.time, three: three.time, unsplit: unsplit.time }, odd: { staged, whole } })
       t.true(three.time <= Math.max(2 * one.time, one.time + unsplit.time))
       t.true(staged >= Math.max(0.8, whole - 0.05))
-      // The sites say how long a run will take that waits for its links.
+      // The hosts rightly say that their links limit this run.
       t.deepEqual(
-        three.all('warning').filter(({ message }) => !message.startsWith('The run will take')),
+        three.all('warning').filter(({ reason }) => reason !== 'link-limited'),
         [],
       )
     },
