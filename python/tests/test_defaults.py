@@ -129,7 +129,7 @@ def test_a_far_shorter_loop_that_cannot_go_on_is_refused_and_returns_as_the_same
     large = Site(60).enter()
 
     def small():
-        undeclared = Site(4).enter(large.swarm.invitation, state={})
+        undeclared = Site(10).enter(large.swarm.invitation, state={})
         with pytest.raises(murmur_mesh.AnswerNeeded, match="pass total_steps=60"):
             undeclared.train()
         assert Site(60).enter(large.swarm.invitation).train().swarm.directory == undeclared.swarm.directory
