@@ -114,10 +114,13 @@ export class Roster {
     this.changed.notifyAll()
   }
 
-  /** Returns what this site tells the others about the sites that it goes on without. */
+  /**
+   * Returns what this site tells the others about the sites that it goes on without. A removal travels in the list of
+   * revocations instead. A report that overtook that list would make the removed site look late.
+   */
   absences(): Pick<SiteReport, 'dropped' | 'departures'> {
     const out = (this.isLarge ? this.watched() : this.sites)
-      .filter(site => site.isExcused && !this.isPresent(site))
+      .filter(site => site.isExcused && !this.isPresent(site) && site.gone?.reason !== 'removed')
       .slice(-MOST_LISTED)
     if (out.length === 0) return {}
     return {

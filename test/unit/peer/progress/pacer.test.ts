@@ -67,6 +67,16 @@ test('a site whose departure is yet to be verified is not given up as late', asy
   t.is(await waited({ progress: { done: 0.5 }, dropped: ['z'], departures }), 5)
 })
 
+test('a site that was removed is not given up as late where the removal has yet to arrive', async t => {
+  const known = [{ peer: 'z', name: 'z', done: 0.4, hasFinished: false, isExcused: false }]
+  const roster = new Roster(
+    { self: 'y', clock: new VirtualTime(), isLive: () => false, isProven: () => true },
+    { most: 8, known },
+  )
+  roster.release('z', { reason: 'removed' })
+  t.is(await waited({ progress: { done: 0.5 }, ...roster.absences() }), 5)
+})
+
 test('an absence counts from its start, and not from when it holds this site up', async t => {
   const level = { progress: { done: 0.5 } }
   t.deepEqual([await waited(level, 3), await waited(level, 8)], [2, 0])
