@@ -8,6 +8,7 @@ const root = import.meta.dirname
 const LONG = `
   between-homes blockwise-webgpu commands dashboard-page fuzz hub next-round replica-webgpu report run-experiment
   silent-peers slow-relay stages swarm swarm-endings unequal-sites
+  cli every-site four-weeks measuring-time stored-runs
   export pytorch-backend tutorial
 `.match(/\S+/g)
 const isLong = file => /[\\/](compute|network|peer)\.js$/.test(file) || LONG.includes(basename(file, '.test.ts'))

@@ -11,6 +11,8 @@ from support import LOOPBACK, events, murmur, outputs, printed
 
 from murmur_mesh._base.node import murmur_command
 
+pytestmark = pytest.mark.long
+
 EXAMPLES = Path(__file__).parents[1] / "examples"
 HELP_DESK = Path(__file__).parents[2] / "texts/help-desk"
 MNIST = Path(sys.prefix) / "share/mnist"

@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 from support import events, murmur
 
+pytestmark = pytest.mark.long
+
 SCRIPT = Path(__file__).parents[1] / "examples/compare/train.py"
 
 
