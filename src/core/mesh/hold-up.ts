@@ -65,7 +65,10 @@ export function holdUpOf(given: readonly AccountedSite[]): HoldUp | undefined {
   if (stalled && !slow && sites.some(({ account }) => account?.isIdle && !account.isStalled))
     return found('processor', stalled)
   if (waiting < HELD_UP) return slow && found('link', slow)
-  const { sites: forSites, network, speed } = idlest.account!
+  const { sites: forSites, network, speed, seconds } = idlest.account!
+  // An account that ends after the first steps has no waits yet, and a speed that includes warming up.
+  const isEarly = busiest.account !== undefined && CLEARLY * busiest.account.seconds < seconds
+  if (isEarly && network > forSites) return found('link', slow)
   const least = waitedShare(busiest.account)
   const isSlower = (busiest.account?.speed ?? 0) < SIMILAR_SPEED * speed
   if (isSlower && CLEARLY * least < waiting) return found('processor', busiest)

@@ -35,6 +35,14 @@ const VERDICTS: [title: string, sites: (Site | undefined)[], verdict: string][] 
   ['they have only just begun to', [{ ...forSites, seconds: 5 }, {}], 'processor of b'],
   ['they wait for a first step', [forSites, forSites, undefined], 'processor of c, severe'],
   ['paced sites wait for a slow one', [forNetwork, forNetwork, { speed: 5 }], 'processor of c, severe'],
+  [
+    'one account is still of a first step',
+    [
+      { ...forNetwork, seconds: 7 },
+      { seconds: 0, speed: 8 },
+    ],
+    'link of all',
+  ],
   ['the site that waits least is no slower', [forSites, { sites: 0.3 }, forSites], 'link of all, severe'],
   ['the awaited site waits too', [forSites, forSites, forSites], 'link of all, severe'],
   [
