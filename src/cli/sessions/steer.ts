@@ -84,7 +84,7 @@ export async function removeSite(context: CommandContext, { directory }: Place, 
   const lines = [name ? `Removed ${name} (${revoked})` : `Revoked ${revoked}`, toldText(told)]
   if (PEER_ID.test(revoked))
     lines.push(
-      'The invitations so far now admit only the other members, apart from those made with --for.',
+      'Earlier invitations now admit only the present members. Those made with --for stay valid.',
       `Newcomers, and commands such as \`murmur status\`, need ${invitation ? `this one:\n  '${invitation}'` : 'a new one from `murmur invite`.'}`,
       ...(standing ? [`To enrol for all rounds, with \`murmur join --stay\`:\n  '${standing}'`] : []),
     )

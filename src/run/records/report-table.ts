@@ -269,7 +269,7 @@ function notesOf(report: RunReport & { omitted?: number }): string[] {
     ),
     ...about(
       site => !site.withheld && !site.after,
-      names => `No validation results came from ${names}.`,
+      names => `No final validation results came from ${names}.`,
     ),
     ...INCIDENTS.flatMap(kind =>
       about(

@@ -56,7 +56,7 @@ async function whyNoReport(path: string, specification: RunSpecification | undef
   const current = await currentRound(path)
   const earlier =
     current && current.directory !== runPaths(path).root ? `. The last finished round is in ${current.directory}` : ''
-  return `${path} has no report yet. It is written when the run ends: let it finish, or repeat its start, join or train command${earlier}`
+  return `${path} has no report yet. It is written when the run ends: let it finish, or repeat its start, join or train command. A site that has left or was removed gets none${earlier}`
 }
 
 export async function writeReportPage(

@@ -44,7 +44,7 @@ test('the table says in words who got worse, and who has too few examples', t =>
     'worse got worse: its exact match fell from 30/40 (75%) to 20/40 (50%).',
     'small may have got worse: its loss rose from 1.000 to 2.000.',
     'Too few validation examples at small to tell a small change from chance: use 30 or more.',
-    'No validation results came from gone.',
+    'No final validation results came from gone.',
   ])
 })
 
