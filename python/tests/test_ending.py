@@ -18,8 +18,10 @@ def test_a_run_fails_if_its_local_tensors_cannot_be_saved_at_the_end():
 def test_a_loop_that_goes_far_beyond_its_steps_is_ended():
     models = network(), network()
     optimizers = [SGD(model.parameters(), lr=0.01) for model in models]
-    a = murmur_mesh.start(models[0], optimizers[0], total_steps=20, settings=PATIENT, directory="a", **NETWORK)
-    b = murmur_mesh.join(models[1], optimizers[1], a.invitation, total_steps=20, directory="b", **NETWORK)
+    # Up to a third of the first loop's steps follow the other's last one, which may rightly count that site as missing.
+    options = {"total_steps": 20, "allow_missing": True, **NETWORK}
+    a = murmur_mesh.start(models[0], optimizers[0], settings=PATIENT, directory="a", **options)
+    b = murmur_mesh.join(models[1], optimizers[1], a.invitation, directory="b", **options)
 
     def train(site):
         with (a, b)[site] as swarm:
