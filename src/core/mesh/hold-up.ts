@@ -7,7 +7,7 @@ import { CLEARLY, FEWEST_COMPARED, MOSTLY, NEGLIGIBLE } from './margins.ts'
 /** A site that waits for this share of its time is held up. */
 export const HELD_UP = 0.3
 
-/** Fewer seconds of waiting than this do not justify starting the run again with other settings. */
+/** Fewer seconds than this are too little evidence, as for starting the run again with other settings. */
 const LEAST_SECONDS = 20
 
 /** A site with at least this share of another's speed is not called slower. */
@@ -67,7 +67,7 @@ export function holdUpOf(given: readonly AccountedSite[]): HoldUp | undefined {
   if (waiting < HELD_UP) return slow && found('link', slow)
   const { sites: forSites, network, speed, seconds } = idlest.account!
   // An account that ends after the first steps has no waits yet, and a speed that includes warming up.
-  const isEarly = busiest.account !== undefined && CLEARLY * busiest.account.seconds < seconds
+  const isEarly = busiest.account !== undefined && busiest.account.seconds < Math.min(LEAST_SECONDS, seconds / CLEARLY)
   if (isEarly && network > forSites) return found('link', slow)
   const least = waitedShare(busiest.account)
   const isSlower = (busiest.account?.speed ?? 0) < SIMILAR_SPEED * speed

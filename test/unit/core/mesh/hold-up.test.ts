@@ -43,6 +43,7 @@ const VERDICTS: [title: string, sites: (Site | undefined)[], verdict: string][] 
     ],
     'link of all',
   ],
+  ['a slow site has restarted late', [{ ...forNetwork, seconds: 3600 }, { speed: 5 }], 'processor of b, severe'],
   ['the site that waits least is no slower', [forSites, { sites: 0.3 }, forSites], 'link of all, severe'],
   ['the awaited site waits too', [forSites, forSites, forSites], 'link of all, severe'],
   [
