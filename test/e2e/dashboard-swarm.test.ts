@@ -1,10 +1,12 @@
 import { join } from 'node:path'
 import test from 'ava'
 import type { Browser, Page } from 'playwright-core'
+import type { SwarmState } from '../../src/dashboard/api/state.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
+import { until } from '../support/until.ts'
 
 /** Real peers, the real server, a real browser. */
 
@@ -43,9 +45,12 @@ inBrowser('a swarm followed live, and its records replayed', async t => {
   await live.page.locator('#sky[data-pulses]:not([data-pulses="0"])').waitFor()
   await live.page.locator(`#peers tr[data-peer="${idB}"] button`).click()
   await live.page.locator('#detail button[data-partner]').click()
-  await live.page.locator('#detail dd', { hasText: /\d ms/ }).first().waitFor()
+  t.regex((await live.page.locator('#detail h2').textContent())!, /↔/)
+  // On a busy machine a round trip takes seconds.
+  await live.page.locator('#detail dt:text-is("Round trip") + dd', { hasText: /\d m?s$/ }).waitFor()
 
   b.kill('SIGKILL')
+  await b.ended
   await live.page.locator(`#peers tr[data-peer="${idB}"][data-presence="lost"]`).waitFor()
   t.deepEqual(live.faults, [])
 
@@ -53,7 +58,13 @@ inBrowser('a swarm followed live, and its records replayed', async t => {
   await a.ended
   const records = spawnMurmur(t, ['dashboard', folder, '--port', '0'])
   const { url: replayUrl } = await records.object(({ type }) => type === 'dashboard')
-  const { to } = (await fetch(`${replayUrl}api/run`).then(response => response.json())) as { to: number }
+  // On a busy machine `a` may have given `b` up before it was killed. The records then show the loss only after a silence.
+  let to = 0
+  await until(async () => {
+    const { time, peers } = (await fetch(`${replayUrl}api/state`).then(response => response.json())) as SwarmState
+    to = Math.ceil(time)
+    return peers.some(({ presence }) => presence === 'lost')
+  })
   const sought = await watchedPage(browser, `${replayUrl}#at=${to}`)
   t.teardown(sought.close)
   await sought.page.locator('#peers tr[data-presence="lost"]').waitFor()
