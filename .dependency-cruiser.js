@@ -230,10 +230,10 @@ export default {
       'dashboard-page-knows-the-api',
       { path: '^src/dashboard/page/' },
       {
-        path: '^src/(?!browser/|dashboard/(page/|api/|view/health\\.ts$))|node_modules/(?!(d3-force|@types/d3-force|uplot)/)',
+        path: '^src/(?!browser/|dashboard/(page/|api/|view/health\\.ts$))|node_modules/(?!(d3-force|@types/d3-force|morphdom|uplot)/)',
         dependencyTypesNot: ['core'],
       },
-      'The page knows the shapes of the API and its two libraries.',
+      'The page knows the shapes of the API and its three libraries.',
     ),
     arrow('no-node-in-a-page', { path: PAGES }, { dependencyTypes: ['core'] }, 'A browser has no node: modules.'),
     arrow(

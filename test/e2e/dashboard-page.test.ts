@@ -5,6 +5,7 @@ import { findChromium, launchChromium, type WatchedPage, watchedPage } from '../
 import { inBrowser } from '../support/in-browser.ts'
 import { watchedSwarm } from '../support/large-swarm.ts'
 import { imageRun, pipelineRun } from '../support/recorded-runs.ts'
+import { slowClick } from '../support/slow-click.ts'
 import { type StandInDashboard, standInDashboard } from '../support/stand-in-dashboard.ts'
 import { type SyntheticSwarmInit, syntheticSwarm } from '../support/synthetic-swarm.ts'
 import { until } from '../support/until.ts'
@@ -235,6 +236,35 @@ inBrowser('a connection shows bytes, round trip, staleness and consensus distanc
   for (const name of ['Latest bytes', 'Round trip', 'Staleness', 'Consensus distance'])
     t.true(facts.includes(name), name)
   t.is(await page.locator('#detail dd').nth(facts.indexOf('Latest bytes')).textContent(), '81.2 kB')
+})
+
+inBrowser("an update keeps the order of a peer's partners, selected text, and a click that has begun", async t => {
+  const id = '12D3KooWSynthetic00000'
+  const { page, setTime } = await stage(t, {}, { hash: `#peer=${id}` })
+  const partners = page.locator('#detail button[data-partner]')
+  const update = async (ms: number) => {
+    const before = await page.locator('#detail').textContent()
+    setTime(ms)
+    await until(async () => (await page.locator('#detail').textContent()) !== before)
+  }
+  await page.locator('#detail .curve').waitFor()
+  await page.locator('#detail .id').selectText()
+  await update(61_100)
+  t.is(await page.evaluate('String(getSelection())'), id)
+  t.deepEqual(await partners.allTextContents(), ['peer-2', 'peer-3', 'peer-4'])
+
+  await slowClick(partners.first(), () => update(62_200))
+  t.is(await page.locator('#detail h2').textContent(), 'peer-1 ↔ peer-2')
+})
+
+inBrowser('a click on an alert counts although another alert arrives during it', async t => {
+  const { page, setTime } = await stage(t, { lostAt: { 1: START + 50_000, 2: START + 70_000 } })
+  await page.click('#tab-alerts')
+  await slowClick(page.locator('#alerts').getByRole('button', { name: 'Acknowledge' }), async () => {
+    setTime(71_000)
+    await page.locator('#alerts li', { hasText: 'peer-3' }).waitFor()
+  })
+  t.regex(String(await page.locator('#alerts li.over .message').allTextContents()), /^peer-2 was lost[^,]*$/)
 })
 
 inBrowser('it shows a lost connection, and reconnects by itself', async t => {

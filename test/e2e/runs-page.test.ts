@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { appendFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
@@ -6,6 +6,8 @@ import { findChromium, launchChromium, watchedPage } from '../support/browser.ts
 import { RecordedPeer } from '../support/event-log.ts'
 import { inBrowser } from '../support/in-browser.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'
+import { slowClick } from '../support/slow-click.ts'
+import { until } from '../support/until.ts'
 
 const executable = findChromium()
 
@@ -67,4 +69,25 @@ inBrowser('runs are listed, filtered, opened, and compared by an address that ca
   await page.locator('#all-runs').click()
   await names.nth(2).waitFor()
   t.deepEqual([...faults, ...other.faults], [])
+})
+
+inBrowser('a click leaves a run out of a comparison although its table changes during it', async t => {
+  const browser = await launchChromium(executable!)
+  t.teardown(() => browser.close())
+  const folder = await sweep(t, [0.001, 0.002, 0.004])
+  const server = spawnMurmur(t, ['dashboard', folder, '--port', '0'])
+  const { url } = await server.object(({ type }) => type === 'dashboard')
+  const { page } = await watchedPage(browser, url as string)
+  for (const rate of [0.001, 0.002, 0.004]) await page.getByLabel(`Compare rate-${rate}`).check()
+  await page.locator('#compare').click()
+  await page.locator('.charts .uplot').first().waitFor()
+
+  await slowClick(page.getByLabel('Leave out rate-0.002'), async () => {
+    const before = await page.locator('.compared').textContent()
+    const peer = new RecordedPeer('alone', 1_700_000_000_000)
+    for (let step = 1; step <= 77; step++) peer.step(500)
+    await appendFile(join(folder, 'rate-0.001', 'events.jsonl'), `${JSON.stringify(peer.events.at(-1))}\n`)
+    await until(async () => (await page.locator('.compared').textContent()) !== before)
+  })
+  t.deepEqual(String(await page.evaluate('location.hash')).match(/rate-[\d.]+/g), ['rate-0.001', 'rate-0.004'])
 })

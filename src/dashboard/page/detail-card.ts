@@ -6,6 +6,7 @@ import { factList } from './graph/hover-card.ts'
 import { connectionKey } from './graph/picture.ts'
 import type { Selection } from './link-state.ts'
 import { momentOf, peerNames, type SwarmModel } from './swarm-model.ts'
+import { updateChildren } from './update-children.ts'
 
 /** The card over the graph that describes the selection. It shows what hovering does, but needs no pointer. */
 export interface DetailCard {
@@ -37,6 +38,7 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
       if (selection?.kind === 'peer') peer(model, selection.id)
       else if (selection) connection(model, selection.a, selection.b)
       curve.replaceChildren(...(detail ? [...sparkline(detail.lossCurve.means), ...warningRows(detail.warnings)] : []))
+      // A row moves, and so loses the focus, when a new partner is listed above it.
       if (focused) others.querySelector<HTMLElement>(`button[data-partner="${CSS.escape(focused)}"]`)?.focus()
     },
   }
@@ -44,12 +46,13 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
   function peer(model: SwarmModel, id: string): void {
     const known = model.peers.get(id)
     setTitle(known?.name ?? id)
-    others.replaceChildren(...partners(model, id))
+    updateChildren(others, ...partners(model, id))
     if (!known) {
-      about.replaceChildren(element('p', {}, 'This peer is not known at this moment.'))
+      updateChildren(about, element('p', {}, 'This peer is not known at this moment.'))
       return
     }
-    about.replaceChildren(
+    updateChildren(
+      about,
       element('p', { class: 'id' }, id),
       factList(peerFacts(known, momentOf(model))),
       ...(known.lastWarning === null ? [] : [element('p', {}, ...withCode(`⚠ ${known.lastWarning}`))]),
@@ -61,7 +64,8 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
     const edge = model.edges.get(connectionKey(a, b))
     setTitle(`${nameOf(a)} ↔ ${nameOf(b)}`)
     others.replaceChildren()
-    about.replaceChildren(
+    updateChildren(
+      about,
       edge
         ? factList(connectionFacts(edge, model.time ?? 0))
         : element('p', {}, 'These two have not exchanged by this moment.'),
@@ -74,20 +78,21 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
   }
 }
 
-/** Lists the peers that a peer exchanged with, the latest first. */
+/** Lists the peers that a peer exchanged with, by name, so that no row moves from under the pointer at each exchange. */
 function partners(model: SwarmModel, id: string): HTMLElement[] {
   const edges = [...model.edges.values()].filter(edge => edge.a === id || edge.b === id)
   if (edges.length === 0) return []
+  const nameOf = peerNames(model)
   const rows = edges
     .toSorted((x, y) => y.lastAt - x.lastAt || (x.a + x.b < y.a + y.b ? -1 : 1))
     .slice(0, MAX_PARTNERS)
-    .map(edge => {
-      const partner = edge.a === id ? edge.b : edge.a
-      const name = model.peers.get(partner)?.name ?? partner
-      const button = element('button', { type: 'button', 'data-partner': connectionKey(edge.a, edge.b) }, name)
+    .map(edge => ({ edge, key: connectionKey(edge.a, edge.b), name: nameOf(edge.a === id ? edge.b : edge.a) }))
+    .toSorted((x, y) => x.name.localeCompare(y.name, 'en', { numeric: true }) || (x.key < y.key ? -1 : 1))
+    .map(({ edge, key, name }) => {
+      const button = element('button', { type: 'button', 'data-partner': key }, name)
       return element(
         'tr',
-        {},
+        { 'data-key': key },
         element('th', { scope: 'row' }, button),
         ...[
           whole(edge.ok),

@@ -2,6 +2,7 @@ import { element, setText, withCode } from '../../../browser/element.ts'
 import { dayTime, duration, plural } from '../../../browser/format.ts'
 import type { Alert, AlertHistory, AlertKind, PastAlert } from '../../api/alert.ts'
 import type { Attention } from '../attention.ts'
+import { updateChildren } from '../update-children.ts'
 
 const titles: Readonly<Record<AlertKind, string>> = {
   'loss-stagnating': 'Loss stagnates',
@@ -70,8 +71,7 @@ export function alertsList(
       ...(history?.alerts ?? []).flatMap(alert => (alert.until === null ? [] : row(alert, lasted(alert, now)))),
     ]
     nothing.hidden = rows.length > 0 || !history
-    // Rows that stay the same are left alone, so that their buttons retain the focus.
-    if (rows.map(({ outerHTML }) => outerHTML).join('') !== list.innerHTML) list.replaceChildren(...rows)
+    updateChildren(list, ...rows)
   }
 }
 
@@ -80,7 +80,8 @@ function row(alert: Alert, when: string, action?: 'acknowledge' | 'undo'): HTMLE
     element('button', { type: 'button', 'data-action': name, 'data-id': id }, text)
   return element(
     'li',
-    { class: action === 'acknowledge' ? alert.level : 'over' },
+    // The history may be of another moment, and then lists an alert that also stands. Keys must be unique.
+    { class: action === 'acknowledge' ? alert.level : 'over', 'data-key': action && alert.id },
     element('strong', {}, titles[alert.kind] ?? alert.kind),
     element('span', { class: 'when' }, when),
     element('span', { class: 'message' }, ...withCode(alert.message)),

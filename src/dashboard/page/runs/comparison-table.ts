@@ -1,6 +1,7 @@
 import { element } from '../../../browser/element.ts'
 import { bytes, quantity } from '../../../browser/format.ts'
 import type { RunRecord, RunSummary } from '../../api/runs.ts'
+import { updateChildren } from '../update-children.ts'
 import { differingSettings } from './differing-settings.ts'
 import { runColumns } from './run-columns.ts'
 
@@ -14,7 +15,10 @@ export function comparisonTable(leaveOut: (run: string) => void): {
 } {
   const legend = element('ul', { class: 'run-legend', 'aria-label': 'Compared runs' })
   const root = element('div', { class: 'table compared' })
-  let written = ''
+  legend.addEventListener('click', event => {
+    const { run } = (event.target as HTMLElement).dataset
+    if (run !== undefined) leaveOut(run)
+  })
   return {
     legend,
     root,
@@ -24,13 +28,14 @@ export function comparisonTable(leaveOut: (run: string) => void): {
         ...trafficRows(runs),
       ]
       const settings = differingSettings(runs.map(({ specification }) => specification))
-      const next = JSON.stringify([runs.map(({ summary }) => summary.id), figures, settings])
-      if (next === written) return
-      written = next
-      legend.replaceChildren(
-        ...runs.map(({ summary }, i) => element('li', {}, ...nameOf(summary, i), remover(summary))),
+      updateChildren(
+        legend,
+        ...runs.map(({ summary }, i) =>
+          element('li', { 'data-key': summary.id }, ...nameOf(summary, i), remover(summary)),
+        ),
       )
-      root.replaceChildren(
+      updateChildren(
+        root,
         element(
           'table',
           {},
@@ -51,12 +56,10 @@ export function comparisonTable(leaveOut: (run: string) => void): {
       )
     },
   }
+}
 
-  function remover({ id }: RunSummary): HTMLElement {
-    const button = element('button', { type: 'button', 'aria-label': `Leave out ${id}`, title: 'Leave out' }, '×')
-    button.addEventListener('click', () => leaveOut(id))
-    return button
-  }
+function remover({ id }: RunSummary): HTMLElement {
+  return element('button', { type: 'button', 'data-run': id, 'aria-label': `Leave out ${id}`, title: 'Leave out' }, '×')
 }
 
 /** Returns the runs' traffic, from the same curves that the chart draws. */
