@@ -34,5 +34,10 @@ export default {
     'test/e2e/web/gradients.test.ts',
     'test/e2e/{blockwise-webgpu,stages-webgpu,pytorch-stages}.test.ts',
     'test/compliance/replica-webgpu.test.ts',
+    'test/e2e/{train,slices,mixture,distillation,tokenizer,continued-run,peft-adapters}.test.ts',
+    'test/e2e/{lend,plan,energy,constrained-paths,page-chat}.test.ts',
+    'test/simulation/{early-stopping,slow-link}.test.ts',
+    'test/unit/compute/{blockwise/blockwise-graph,models/causal-attention}.test.ts',
+    'test/unit/{peer/own-averager,tasks/shrink/quantize-model}.test.ts',
   ],
 }
