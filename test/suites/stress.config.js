@@ -1,6 +1,6 @@
 import config, { SELF_CONTAINED } from '../../ava.config.js'
 
-/** `npm run test:stress`: seeded attacks, faults and fuzzing, long simulations, and training on a software GPU. Each file computes for minutes. */
+/** `npm run test:stress`: seeded attacks, faults and fuzzing, long simulations, training on a software GPU, and other tests too long for the usual CI. */
 export default {
   ...config,
   environmentVariables: { ...config.environmentVariables, ...SELF_CONTAINED },
