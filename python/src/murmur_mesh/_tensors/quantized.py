@@ -8,6 +8,8 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from .streams import on_default_stream
+
 BLOCK = 256
 
 
@@ -40,5 +42,6 @@ class Quantized:
         whole = self.read(low, high)
         whole[start - low : stop - low] = values.to(whole)
         functional = importlib.import_module("bitsandbytes.functional")  # the optimizer has loaded it
-        codes, made = functional.quantize_blockwise(whole, code=self.levels, blocksize=BLOCK)
-        self.codes[low:high], self.scales[first : first + len(made.absmax)] = codes, made.absmax
+        with on_default_stream(whole.device):
+            codes, made = functional.quantize_blockwise(whole, code=self.levels, blocksize=BLOCK)
+            self.codes[low:high], self.scales[first : first + len(made.absmax)] = codes, made.absmax

@@ -44,6 +44,23 @@ def _on(stream: Stream) -> Iterator[None]:
         yield
 
 
+@contextmanager
+def on_default_stream(device: torch.device) -> Iterator[None]:
+    """For a library that launches kernels on CUDA's default stream, whichever is current, as bitsandbytes does.
+
+    Nothing orders that stream with the others, so the block waits for them, and they for the block.
+    """
+    if not has_streams(device) or torch.cuda.current_stream(device) == torch.cuda.default_stream(device):
+        yield
+        return
+    torch.cuda.synchronize(device)
+    try:
+        with torch.cuda.stream(torch.cuda.default_stream(device)):
+            yield
+    finally:
+        torch.cuda.synchronize(device)
+
+
 class _OwnStream:
     """It never waits for the loop's stream, so nothing on it waits for a training step."""
 

@@ -9,6 +9,7 @@ import numpy as np
 import torch
 import transformers
 
+from .._tensors.streams import on_default_stream
 from . import Json, Refusal
 from .architecture import linear_layers, mixture_note, skeleton
 from .cut import stage_skeleton
@@ -140,16 +141,17 @@ def adapter_size(layers: list[Json], lora: Json | None) -> int:
 
 
 def with_weights(empty: Any, tensors: Json, plan: Plan) -> Any:
-    base, report = type(empty).from_pretrained(
-        None,
-        config=empty.config,
-        state_dict=tensors,
-        dtype=plan.dtype,
-        device_map={"": plan.device.kind},
-        quantization_config=four_bits(plan) if plan.four_bit else None,
-        output_loading_info=True,
-        ignore_mismatched_sizes=True,  # to name them below
-    )
+    with on_default_stream(torch.device(plan.device.kind)):
+        base, report = type(empty).from_pretrained(
+            None,
+            config=empty.config,
+            state_dict=tensors,
+            dtype=plan.dtype,
+            device_map={"": plan.device.kind},
+            quantization_config=four_bits(plan) if plan.four_bit else None,
+            output_loading_info=True,
+            ignore_mismatched_sizes=True,  # to name them below
+        )
     # transformers would go on with random values, which differ at each site.
     if faulty := sorted([*report["missing_keys"], *(name for name, *_ in report["mismatched_keys"])]):
         raise Refusal(
