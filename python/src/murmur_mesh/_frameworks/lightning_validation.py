@@ -41,8 +41,9 @@ class LightningValidation:
                 self._loop.run()
                 metrics = dict(connector.callback_metrics)
             finally:
-                self._loop.teardown()
+                # The results include the module's own metrics, which the teardown would move to the host.
                 self._loop._results.clear()
+                self._loop.teardown()
         if losses and not any("loss" in name for name in metrics):
             metrics["loss"] = torch.stack(losses).mean()
         self._names, self._criterion = list(metrics), self._criterion or self._choose(metrics)
