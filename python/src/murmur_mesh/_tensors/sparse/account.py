@@ -141,7 +141,7 @@ class Account:
 
     def _take_statistics(self, arrays: Arrays) -> None:
         if "statistics" in arrays and len(statistics := arrays["statistics"]):
-            self._shared.index_copy_(0, self._layout.statistics.long(), statistics)
+            self._shared[self._layout.statistics.long()] = statistics
 
     def _select(self, unsent: Tensor, call: Call, arrays: Arrays) -> dict[str, Tensor]:
         self._samples.on_unsent(unsent, is_delivered=False)

@@ -142,7 +142,7 @@ class Entries:
         units = shared.index_select(0, places).div_(grid)
         floors = units.floor()
         # Adding a half first would round twice in float32.
-        shared.index_copy_(0, places, floors.add_(units.sub_(floors) >= 1 / 2).mul_(grid))
+        shared[places] = floors.add_(units.sub_(floors) >= 1 / 2).mul_(grid)
         shared.index_add_(0, places, self._changes[span])
 
     def discount(self, unsent: Tensor, span: slice) -> None:
@@ -150,4 +150,4 @@ class Entries:
         places = self._places[span]
         signs = unsent.index_select(0, places).sign_()
         unsent.index_add_(0, places, (self._scaled[span] * signs).clamp_(min=0).mul_(signs), alpha=-1)
-        unsent.index_copy_(0, places, unsent.index_select(0, places).mul_(signs).clamp_(min=0).mul_(signs))
+        unsent[places] = unsent.index_select(0, places).mul_(signs).clamp_(min=0).mul_(signs)
