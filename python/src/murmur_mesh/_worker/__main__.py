@@ -1,5 +1,6 @@
 """Answers requests on stdin until it closes, in the frames of `_base/frames.py`."""
 
+import logging
 import os
 import signal
 import sys
@@ -8,13 +9,14 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from importlib.metadata import PackageNotFoundError, version
+from logging.handlers import BufferingHandler
 from typing import Any
 
 from .._base.frames import NOTHING, Frames, fresh_room
 from .._base.shared_memory import SharedMemory
 from . import Float16Overflow, Json, Refusal
 
-PROTOCOL = 4
+PROTOCOL = 5
 """Raised with every change of a request or reply. murmur refuses a worker with another version."""
 
 
@@ -136,13 +138,18 @@ def main() -> None:
     worker = Worker()
     frames = Frames(requests.readinto, replies.write, worker.shared)
     reported = 0.0
+    logger, log = logging.getLogger(__package__), BufferingHandler(sys.maxsize)
+    logger.addHandler(log)
+    logger.setLevel(logging.INFO)
     with suppress(EOFError):
         while True:
             request = frames.receive()
             reply, result = worker.respond(request.message, request.payload, partial(frames.room, request))
             spent = time.process_time() - reported
             reported += spent
-            frames.send({**reply, "cpuMs": 1000 * spent}, result, request)
+            discarded = [record.getMessage() for record in log.buffer]
+            log.flush()
+            frames.send({**reply, "cpuMs": 1000 * spent, "discarded": discarded}, result, request)
             replies.flush()
 
 

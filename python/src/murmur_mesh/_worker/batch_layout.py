@@ -27,7 +27,7 @@ class Shape:
     """The tokens that get logits."""
     examples: int
     longest: int
-    """No example is longer, nor is the filler that follows the examples."""
+    """No example is longer, nor is the filler that follows them. Compiled code fixes it too, so a run has only one."""
 
 
 @dataclass(frozen=True)
@@ -61,11 +61,17 @@ class Pass:
             limit = max(limit, longest)
             # Padding must not exceed the positions that the model has. A packed pass's filler counts none.
             length = bucket(length) if is_packed else min(bucket(length, rows), limit)
-            longest, scored = min(length, max(limit, bucket_step(length))), min(bucket(scored), rows * length)
+            longest, scored = max(limit, bucket_step(max(limit, PACKED_TOKENS))), min(bucket(scored), rows * length)
         self.shape = Shape(rows, length, max(1, scored), len(examples), longest)
 
+    def fits(self, shape: Shape) -> bool:
+        """Whether more filler or padding gives it that shape."""
+        own, filler = self.shape, shape.length - sum(self.sizes) if self.is_packed else 0
+        is_alike = (own.rows, own.examples, own.longest) == (shape.rows, shape.examples, shape.longest)
+        return is_alike and own.length <= shape.length and self.scored <= shape.scored and filler <= shape.longest
+
     def lay_out(self, shape: Shape) -> Tensor:
-        """Returns the values on the host, for this pass's shape or one with more scored tokens."""
+        """Returns the values on the host, for a shape that this pass fits."""
         values = np.zeros(sum(_lengths(shape)), np.int64)
         tokens, wanted, targets, positions, bounds = np.split(values, list(accumulate(_lengths(shape)[:-1])))
         ends = list(accumulate(self.sizes))

@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any
 
 import torch
+from torch.fx.experimental import _config as shapes_config
 from torch.utils.checkpoint import checkpoint
 
 from .architecture import linear_layers
@@ -27,10 +28,18 @@ class Blocks:
         if not torch.is_grad_enabled():
             return forward(*args, **kwargs)
         if self.are_compiled and name:
-            if name not in self._compiled:
-                self._compiled[name] = torch.compile(forward, dynamic=True)
-            forward = self._compiled[name]
+            forward = partial(self._run_compiled, name, forward)
         if self._plan.checkpointing:
             # Nothing is random, and a CUDA graph could not restore a generator.
             return checkpoint(partial(forward, **kwargs), *args, use_reentrant=False, preserve_rng_state=False)
         return forward(*args, **kwargs)
+
+    def _run_compiled(self, name: str, forward: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        """Only a block's first call may stall the run by compiling. Inputs that do not fit its code run uncompiled."""
+        if name in self._compiled:
+            with torch.compiler.set_stance("eager_on_recompile"):
+                return self._compiled[name](*args, **kwargs)
+        self._compiled[name] = torch.compile(forward, dynamic=True)
+        # Otherwise a length that happens to equal another size, such as the width, would have to stay equal to it.
+        with shapes_config.patch(use_duck_shape=False):  # type: ignore[attr-defined]
+            return self._compiled[name](*args, **kwargs)

@@ -12,7 +12,7 @@ from typing import Any, Literal
 
 import torch
 from torch import Tensor
-from transformers import AttentionInterface, AttentionMaskInterface, PreTrainedConfig
+from transformers import AttentionInterface, AttentionMaskInterface, PreTrainedConfig, masking_utils
 from transformers.integrations.sdpa_attention import sdpa_attention_forward
 from transformers.masking_utils import eager_mask, sdpa_mask
 
@@ -69,9 +69,25 @@ class PackedAttention:
                 config._attn_implementation = usual
 
 
+@contextmanager
+def unpacked() -> Iterator[dict[str, Tensor]]:
+    """Surrounds a padded pass, in which transformers must not look for packed rows.
+
+    It would wait for the device to find out. During a recording it cannot, and builds a mask that FlashAttention refuses.
+    """
+    usual = masking_utils.find_packed_sequence_indices
+    masking_utils.find_packed_sequence_indices = lambda position_ids: None
+    try:
+        yield {}
+    finally:
+        masking_utils.find_packed_sequence_indices = usual
+
+
 def _mask(**options: Any) -> Tensor | None:
     """Returns the mask of one example under `separate`, and else that of the row. None stands for plain causality."""
-    options |= {"q_length": _row.longest, "kv_length": _row.longest, "attention_mask": None}
+    # Under `varlen`, the size decides whether a window needs a mask, which must not differ among compiled passes.
+    size = _row.longest if _row.kernel == "varlen" else min(_row.longest, _row.inputs.shape.length)
+    options |= {"q_length": size, "kv_length": size, "attention_mask": None}
     if _row.kernel == "masked":
         options["allow_is_causal_skip"] = False
     make: Callable[..., Tensor | None] = eager_mask if _row.is_eager else sdpa_mask

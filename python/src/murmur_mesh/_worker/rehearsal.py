@@ -1,8 +1,11 @@
 """Tries a faster way of computing a pass beside the one in use. No such way is trusted before it has passed."""
 
+import logging
 import time
+import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import PurePath
 
 import torch
 from torch import Tensor
@@ -43,8 +46,7 @@ class Rehearsal:
 
     @property
     def difference(self) -> float:
-        usual = self.usual.gradient.float()
-        return float((self.found.gradient - usual).norm() / usual.norm().clamp(min=1e-30))
+        return relative_difference(self.found.gradient, self.usual.gradient)
 
     @property
     def is_same(self) -> bool:
@@ -56,3 +58,20 @@ class Rehearsal:
     @property
     def passes(self) -> bool:
         return self.is_same and self.found.seconds < self.usual.seconds
+
+    def __str__(self) -> str:
+        loss = abs(self.found.loss - self.usual.loss) / max(1, abs(self.usual.loss))
+        times = f"{1000 * self.found.seconds:.2f} ms against {1000 * self.usual.seconds:.2f} without it"
+        return f"the loss differs by {loss:.0e} and the gradient by {self.difference:.0e}; {times}"
+
+
+def relative_difference(found: Tensor, usual: Tensor) -> float:
+    return float((found.float() - usual.float()).norm() / usual.float().norm().clamp(min=1e-30))
+
+
+def log_failure(way: str, cause: Exception | Rehearsal | str) -> None:
+    """Tells murmur's debug log why a way is not used. People share that log, so an error's text stays out of it."""
+    if isinstance(cause, Exception):
+        place = traceback.extract_tb(cause.__traceback__)[-1]
+        cause = f"{type(cause).__name__} at {PurePath(place.filename).name}:{place.lineno}"
+    logging.getLogger(__package__).info("the %s pass: %s", way, str(cause))

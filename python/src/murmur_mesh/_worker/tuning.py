@@ -3,7 +3,7 @@
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from functools import partial
 from itertools import islice
 from statistics import median
@@ -13,7 +13,7 @@ from .batch_layout import Pass, micro_batches, padding_share, trained_tokens
 from .blocks import Blocks
 from .device import Plan, is_out_of_memory
 from .passes import Passes
-from .rehearsal import Outcome, Rehearsal
+from .rehearsal import Outcome, Rehearsal, log_failure
 from .replay import Replays
 
 PACKING_PASSES = 5
@@ -27,12 +27,14 @@ TIMED_STEPS = 20
 
 
 class Tuning:
-    """Whatever fails or differs in a rehearsal is dropped, and the eager pass goes on."""
+    """Whatever fails or differs in a rehearsal is logged and dropped, and the other ways go on."""
 
     def __init__(self, passes: Passes, blocks: Blocks, plan: Plan) -> None:
         self._passes, self._blocks, self._plan, self._device = passes, blocks, plan, plan.device
         self._packing_step = 1
         self._may_replay = self._may_compile = plan.device.has_graphs
+        self._unrecordable: set[tuple[bool, bool]] = set()
+        """The values of `_settings` under which a capture has failed."""
         self._replays = self._new_replays()
         self._steps, self._steps_left = 0, 0.0
         self._step_seconds = deque[float](maxlen=TIMED_STEPS)
@@ -58,12 +60,15 @@ class Tuning:
         try:
             self._train(own)
         except Exception as error:
-            # A new length can make torch compile again, and fail only then.
+            # Compiled code may fail only at a length that its rehearsal did not have.
             if not self._blocks.are_compiled or is_out_of_memory(error):
                 raise
-            self._blocks.are_compiled = False
-            self._forget_graphs()
-            self._train(own)
+            log_failure("compiled", error)
+        else:
+            return
+        self._blocks.are_compiled = False
+        self._forget_graphs()
+        self._train(own)
 
     def give_up_graphs(self) -> bool:
         """Frees the memory that graphs hold beside that of eager passes. Returns whether there were any."""
@@ -76,12 +81,12 @@ class Tuning:
         return self._replays.rehearse(*self._time_eager(examples))
 
     def rehearse_packed(self, examples: list[Json]) -> Rehearsal:
-        return self._rehearse(examples, lambda is_on: setattr(self._passes, "packs", is_on))
+        return self._rehearse("packed", examples, lambda is_on: setattr(self._passes, "packs", is_on))
 
     def rehearse_compiled(self, examples: list[Json]) -> Rehearsal:
-        return self._rehearse(examples, lambda is_on: setattr(self._blocks, "are_compiled", is_on))
+        return self._rehearse("compiled", examples, lambda is_on: setattr(self._blocks, "are_compiled", is_on))
 
-    def _rehearse(self, examples: list[Json], turn: Callable[[bool], None]) -> Rehearsal:
+    def _rehearse(self, way: str, examples: list[Json], turn: Callable[[bool], None]) -> Rehearsal:
         """Compares the fastest pass without something and the fastest with it, and goes on with the better."""
         usual, passes = self._fastest(examples), False
         turn(True)
@@ -93,6 +98,8 @@ class Tuning:
             if not passes:
                 turn(False)
                 self._forget_graphs()
+        if not passes:
+            log_failure(way, rehearsal)
         return rehearsal
 
     def _rehearse_what_pays(self, examples: list[Json]) -> None:
@@ -101,25 +108,25 @@ class Tuning:
         if not passes.packs and self._steps >= self._packing_step and gain > PACKING_PASSES:
             # One batch's times can mislead, so a run tries again whenever it has become ten times as long.
             self._packing_step = 10 * self._steps
-            with self._rehearsing():
-                if passes.possible_attention:
+            with self._rehearsing("packed"):
+                if passes.can_pack(examples):
                     self.rehearse_packed(examples)
         if self._compiling_pays():
             self._may_compile = False
-            with self._rehearsing():
+            with self._rehearsing("compiled"):
                 self.rehearse_compiled(examples)
 
     def _train(self, own: Pass) -> None:
-        replays = self._replays
-        if replays is not None and replays.replay(own):
+        replays, rest = self._replays, self._steps_left / max(1, self._steps)
+        if replays is not None and replays.replay(own, rest):
             return
         if replays is None or not replays.is_candidate(own):
             self._eager(own)
             return
         eager = self._passes.observe(partial(self._eager, own))
         # In float16, a pass may overflow, and is then repeated with a lower loss scale.
-        if replays.pays(own, eager, self._steps_left / max(1, self._steps)) and eager.gradient.isfinite().all():
-            with self._rehearsing():
+        if replays.pays(own, eager, rest) and eager.gradient.isfinite().all():
+            with self._rehearsing("replayed"):
                 self._rehearse_replay(own, eager)
             self._passes.restore(eager)
 
@@ -132,9 +139,13 @@ class Tuning:
             return eager
         try:
             rehearsal = self._replays.rehearse(own, eager)
-        except Exception:  # The model cannot be recorded, or its graphs have no room.
-            self._may_replay, self._replays = False, None
+        except Exception as error:  # The model cannot be recorded in this way, or its graphs have no room.
+            log_failure("replayed", error)
+            self._unrecordable.add(self._settings)
+            self._replays = None
             return eager
+        if not rehearsal.passes:
+            log_failure("replayed", rehearsal)
         return rehearsal.found if rehearsal.passes else eager
 
     def _time_eager(self, examples: list[Json]) -> tuple[Pass, Outcome]:
@@ -157,13 +168,20 @@ class Tuning:
         self._replays = self._new_replays()
         self._device.release_memory()
 
+    @property
+    def _settings(self) -> tuple[bool, bool]:
+        return self._passes.packs, self._blocks.are_compiled
+
     def _new_replays(self) -> Replays | None:
-        return Replays(self._passes.train, self._passes.observe, self._device.kind) if self._may_replay else None
+        if not self._may_replay or self._settings in self._unrecordable:
+            return None
+        return Replays(self._passes.train, self._passes.observe, self._device.kind)
 
     @contextmanager
-    def _rehearsing(self) -> Iterator[None]:
+    def _rehearsing(self, way: str) -> Iterator[None]:
         began = time.perf_counter()
-        # A machine may lack a compiler, for example. The pass is then computed as before.
-        with suppress(Exception):
+        try:
             yield
+        except Exception as error:  # A machine may lack a compiler, for example. The pass is then computed as before.
+            log_failure(way, error)
         self.rehearsed_seconds += time.perf_counter() - began

@@ -165,11 +165,7 @@ def rehearse(reference: Reference, plan: Plan, way: Callable[[Tuning, list[Json]
         rehearsal = way(model.tuning, mixed)
     except Exception as error:
         return {"works": True, "found": f"not used: {described(error)}"}
-    usual, found = rehearsal.usual, rehearsal.found
-    loss = abs(found.loss / usual.loss - 1)
-    differences = f"the loss differs by {loss:.0e} and the gradient by {rehearsal.difference:.0e}"
-    times = f"{1000 * found.seconds:.2f} ms against {1000 * usual.seconds:.2f} without it"
-    return {"works": True, "found": f"{'passes' if rehearsal.passes else 'not used'}: {differences}; {times}"}
+    return {"works": True, "found": f"{'passes' if rehearsal.passes else 'not used'}: {rehearsal}"}
 
 
 def compare(reference: Reference, compute: Computation, limit: float, is_logits: bool) -> Json:
