@@ -1,5 +1,6 @@
 """Gives Adam the second moment of the sites' pooled batch: docs/internals/decisions/pooled-steps.md."""
 
+from itertools import accumulate, groupby, pairwise
 from typing import Any
 
 import torch
@@ -9,6 +10,9 @@ from torch.optim import Adam, AdamW, Optimizer
 from .sharding import local
 from .streams import is_capturing
 from .transfer import Number, batches
+
+DEVICE_VALUES = 2**24
+"""The values of a batch on a device, where a launch costs more than memory. A CPU's batches fit its cache."""
 
 
 class Pooling:
@@ -36,7 +40,8 @@ class Pooling:
             stepped = [each for each in group["params"] if each in self._averaged and each.grad is not None]
             stepped = [each for each in stepped if "exp_avg_sq" in optimizer.state[each]]
             for device in {each.device for each in stepped}:
-                for batch in batches((each for each in stepped if each.device == device), Tensor.numel):
+                most = None if device.type == "cpu" else DEVICE_VALUES
+                for batch in batches((each for each in stepped if each.device == device), Tensor.numel, most):
                     _pool(batch, optimizer, group, sites, overflow, begins=begins)
 
 
@@ -45,9 +50,13 @@ def _pool(
 ) -> None:
     """The first step also converts what the second moment already holds. Nothing here waits for a device."""
     beta1, beta2 = map(float, group["betas"])
+    # A list of tensors takes one factor in one kernel, but a factor for each only in a stack of equal shapes.
+    weights = sorted(weights, key=lambda each: local(each).shape)
+    ends = list(accumulate(len(list(alike)) for _, alike in groupby(weights, lambda each: local(each).shape)))
+    stacks = [slice(*bounds) for bounds in pairwise([0, *ends])]
     states = [optimizer.state[each] for each in weights]
     first, own = ([local(state[name]) for state in states] for name in ("exp_avg", "exp_avg_sq"))
-    second = [each.clone() for each in own] if isinstance(overflow, Tensor) else own
+    second = list(torch._foreach_mul(own, 1)) if isinstance(overflow, Tensor) else own
     others = 1 - 1 / sites
     if begins:
         torch._foreach_div_(second, sites)
@@ -65,8 +74,11 @@ def _pool(
     if gains.is_cpu:
         torch._foreach_addcmul_(second, first, first, gains.tolist())
     else:
-        torch._foreach_addcmul_(second, first, torch._foreach_mul(first, gains.unbind()))
+        scaled = [torch.stack(first[at]).mul_(gains[at].view(-1, *[1] * first[at.start].dim())) for at in stacks]
+        torch._foreach_addcmul_(second, first, [each for stack in scaled for each in stack.unbind()])
     if isinstance(overflow, Tensor):
         is_skipped = overflow.to(own[0].device) > 0
-        for kept, pooled in zip(own, second, strict=True):
-            torch.where(is_skipped, kept, pooled, out=kept)
+        for at in stacks:
+            torch._foreach_copy_(
+                own[at], torch.where(is_skipped, torch.stack(own[at]), torch.stack(second[at])).unbind()
+            )

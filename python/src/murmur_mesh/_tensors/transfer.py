@@ -22,12 +22,12 @@ BATCH_VALUES = 2**20
 MOST_PINNED_BYTES = 2**26
 
 
-def batches(items: Iterable[K], length: Callable[[K], int]) -> Iterator[list[K]]:
+def batches(items: Iterable[K], length: Callable[[K], int], most: int | None = None) -> Iterator[list[K]]:
     """Bounds the memory that one copy needs on either side."""
     batch: list[K] = []
     values = 0
     for item in items:
-        if batch and values + length(item) > BATCH_VALUES:
+        if batch and values + length(item) > (most or BATCH_VALUES):
             yield batch
             batch, values = [], 0
         batch.append(item)
