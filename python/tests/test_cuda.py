@@ -1,5 +1,6 @@
 """Streams and pinned memory, which only a real card has. Without one, these tests are skipped."""
 
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
@@ -11,6 +12,8 @@ from murmur_mesh._tensors import streams
 from murmur_mesh._tensors.entry import Entry
 from murmur_mesh._tensors.moments import Floor, Moments
 from murmur_mesh._tensors.parameters import Parameters
+from murmur_mesh._tensors.pooling import Pooling
+from murmur_mesh._tensors.quantized import BLOCK, Quantized
 from murmur_mesh._tensors.transfer import Late
 
 pytestmark = pytest.mark.skipif(not torch.cuda.is_available(), reason="Needs a GPU with CUDA")
@@ -94,3 +97,51 @@ def test_a_late_value_is_the_one_of_its_time():
         value.add_(1)
         assert turn < 3 or not busy.query()
         assert by_peer(late.get)["value"] == 2 * turn - 1
+
+
+def test_the_peer_reads_while_the_loop_records_and_replays_graphs():
+    weight, parameters = zeros()
+    is_over, output = threading.Event(), torch.zeros_like(weight)
+
+    def read():
+        found = [parameters.read(0, LENGTH).any()]
+        while not is_over.wait(0.001):
+            found.append(parameters.read(0, 1 + len(found) * 99_991 % LENGTH).any())
+        return found
+
+    with ThreadPoolExecutor(1) as thread, torch.no_grad():
+        reading = thread.submit(read)
+        try:
+            for turn in range(20):
+                with torch.cuda.graph(graph := torch.cuda.CUDAGraph(), capture_error_mode="thread_local"):
+                    output.copy_(weight + turn)
+                    is_over.wait(0.01)
+                graph.replay()
+                assert (output == turn).all()
+        finally:
+            is_over.set()
+    assert not any(reading.result())
+
+
+def test_moments_in_8_bits_are_quantized_from_the_values_that_the_loop_has_queued():
+    levels = pytest.importorskip("bitsandbytes.functional").create_dynamic_map().cuda()
+    moment = Quantized(torch.zeros(8 * BLOCK, dtype=torch.uint8).cuda(), torch.ones(8).cuda(), levels)
+    for value in 1.0, 2.0, 3.0:
+        queue_long_kernel()
+        moment.write(0, torch.full((8 * BLOCK,), value, device="cuda"))
+        assert (moment.read(0, 8 * BLOCK) == value).all()
+
+
+def test_pooling_neither_waits_nor_launches_a_kernel_for_each_tensor():
+    weights = [nn.Parameter(torch.ones(shape, device="cuda")) for shape in [(8, 512), (512, 8)] * 100]
+    for each in weights:
+        each.grad = torch.ones_like(each)
+    optimizer, pooling = torch.optim.AdamW(weights, fused=True), Pooling(set(weights))
+    optimizer.step()
+    with torch.profiler.profile() as profile:
+        torch.cuda.set_sync_debug_mode("error")
+        try:
+            pooling.after_update(optimizer, 9, 4, 1, torch.zeros((), device="cuda"))
+        finally:
+            torch.cuda.set_sync_debug_mode("default")
+    assert 0 < sum("LaunchKernel" in event.name for event in profile.events()) < len(weights) / 2

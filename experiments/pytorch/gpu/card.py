@@ -1,8 +1,8 @@
 """Tries murmur on a GPU, with real commands on loopback, and prints a line of figures for each case.
 
-    python experiments/pytorch/gpu/card.py doctor first_hour feature:stages lora:8b:100:long:plain
+    python experiments/pytorch/gpu/card.py [doctor feature:stages lora:8b:100:long:plain ...]
 
-A case is a function below, followed by its arguments. Bases have random weights. MURMUR may name the command, WORK a
+A case is a function below, followed by its arguments. Without any, all of `CASES` run. Bases have random weights. MURMUR may name the command, WORK a
 folder for bases, runs and logs, and TOKENIZER a copy of SmolLM2's tokenizer. With TINY=1, the cases run on a CPU with
 a tiny base.
 """
@@ -11,12 +11,15 @@ import json
 import socket
 import sys
 import time
+import traceback
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from itertools import pairwise
+from pathlib import Path
 from statistics import mean, median
 
 from inputs import TINY, base, examples
-from jobs import Figures, Job, murmur, python, say
+from jobs import LOGS, Figures, Job, murmur, python, say, started
 
 LOCAL = ["--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"]
 BACKEND = ["--backend", "pytorch"] if TINY else []
@@ -27,6 +30,16 @@ LONG_RUN = 100_000
 WARM_STEPS = 100
 """The steps of a long run that are not timed, as it records and compiles in them."""
 
+PAUSE_MS = 400
+"""A step that takes so much longer than the median one has paused, to record or to compile."""
+
+CASES = [
+    *("tests", "doctor", "evaluate", "serve", "private:64", "lora:135m:100:short:plain:graph"),
+    *("lora:8b:60:short:long:plain:graph", "first_hour"),
+    *(f"feature:{each}" for each in ("stages", "expert", "privacy", "nf4", "all-reduce")),
+    *(f"loop:small:{each}:60:swarm" for each in ("fused", "float16", "bfloat16", "8bit", "compile", "fsdp", "sparse")),
+]
+
 
 def step_times(job: Job, first: int) -> Figures:
     """`step_ms` is the mean from one step's end to the next, so it includes validations and whatever Node does."""
@@ -34,12 +47,15 @@ def step_times(job: Job, first: int) -> Figures:
     if len(made) < first + 2:
         return {"failed": job.text[-400:]}
     timed = made[first:]
+    gaps = {after["step"]: after["time"] - before["time"] for before, after in pairwise(made)}
+    usual = median(gaps.values())
     return {
         "steps": made[-1]["step"],
         "first_step_after": round(made[0]["time"] / 1e3 - job.began, 1),
         "whole_run_step_ms": round((made[-1]["time"] - made[0]["time"]) / (made[-1]["step"] - made[0]["step"]), 1),
         "step_ms": round((made[-1]["time"] - timed[0]["time"]) / (made[-1]["step"] - timed[0]["step"]), 1),
         "median_computing_ms": round(median(event["stepMs"] for event in timed), 1),
+        "pauses": {step: round(ms / 1e3, 1) for step, ms in gaps.items() if ms > usual + PAUSE_MS},
         "losses": [round(mean(event["loss"] for event in part), 2) for part in (made[:3], made[-3:])],
     }
 
@@ -50,6 +66,13 @@ def swarm(name: str, founder: list[object], joiner: list[object]) -> Figures:
     exits = [job.wait() for job in jobs]
     models = [line[6:14] for job in jobs for line in job.text.splitlines() if line.startswith("model ")]
     return {"exits": exits, "models": models, "seconds": jobs[0].seconds} | step_times(jobs[0], 5)
+
+
+def tests() -> None:
+    """The tests that need a card."""
+    files = sorted((Path(__file__).parents[3] / "python/tests").glob("test_cuda*.py"))
+    job = Job("tests", sys.executable, "-m", "pytest", "-q", "--tb=short", "--numprocesses", 1 if TINY else 6, *files)
+    say("tests", exit=job.wait(), seconds=job.seconds, summary=job.text.splitlines()[-1])
 
 
 def doctor() -> None:
@@ -70,23 +93,45 @@ def first_hour() -> None:
     }
     jobs = {command: murmur(f"hour-{command}", command, "hour-0", *flags) for command, flags in commands.items()}
     say("first-hour-after", **{command: job.wait() for command, job in jobs.items()})
-    serve("hour-0")
 
 
-def serve(directory: str) -> None:
+def evaluate() -> None:
+    """600 short examples. The time after loading is the difference to four examples."""
+    jobs = {}
+    for count in 4, 600:
+        data = examples(f"evaluate-{count}", count)[0]
+        jobs[count] = murmur(f"evaluate-{count}", "evaluate", base("135m"), "--data", data, "--answers", 0, *BACKEND)
+        jobs[count].wait()
+    seconds = {count: job.seconds for count, job in jobs.items()}
+    say("evaluate", exits=[job.wait() for job in jobs.values()], seconds=seconds)
+
+
+def private(batch: str) -> None:
+    """A step with and without privacy, at the same size of batch."""
+    start = ["--base", base("135m"), "--data", examples("private", 3000)[0], "--no-redact", "--batch", batch]
+    for name, flags in ("private-off", []), ("private-on", ["--privacy", "epsilon=8,signal=0"]):
+        job = murmur(name, "train", *start, "--steps", 30, *flags, *BACKEND, "-d", name)
+        say(name, exit=job.wait(), **step_times(job, 10))
+
+
+def serve() -> None:
+    """Tokens are drawn, since the most probable one of a base with random weights may be the end."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    server = murmur("serve", "serve", directory, "--port", port, *BACKEND)
+    server = murmur("serve", "serve", base("135m"), "--port", port, *BACKEND)
 
     def ask(_: object = None) -> int:
-        body = json.dumps({"prompt": "Once upon a time, there was a", "max_tokens": 48, "temperature": 0}).encode()
+        body = json.dumps(
+            {"prompt": "Once upon a time, there was a", "max_tokens": 128, "temperature": 1, "seed": 1}
+        ).encode()
         request = urllib.request.Request(f"http://127.0.0.1:{port}/v1/completions", body)
         return json.load(urllib.request.urlopen(request, timeout=90))["usage"]["completion_tokens"]
 
     try:
         server.find("http://")
-        ask()
         for users in 1, 4:
+            if not all(ThreadPoolExecutor(users).map(ask, range(users))):  # The first requests record graphs.
+                raise RuntimeError("The server has generated no token")
             began, tokens = time.time(), sum(ThreadPoolExecutor(users).map(ask, range(users)))
             say("serve", users=users, tokens=tokens, tokens_a_second=round(tokens / (time.time() - began), 1))
     finally:
@@ -119,10 +164,10 @@ def lora(size: str, count: str, *arms: str) -> None:
             say(name, exit=job.wait(), seconds=job.seconds, **step_times(job, 5))
         elif arm == "long":
             job = murmur(name, "train", *start, LONG_RUN, *BACKEND, "-d", name)
-            while job.process.poll() is None and len(job.events("step")) < WARM_STEPS + int(count):
+            while job.is_running and len(job.events("step")) < WARM_STEPS + int(count):
                 time.sleep(0.5)
-            say(name, **step_times(job, WARM_STEPS))
             job.process.kill()
+            say(name, **step_times(job, WARM_STEPS))
         else:
             say(name, **python(name, "peft_loop.py", base(size), a, count, arm).result())
 
@@ -139,6 +184,16 @@ def loop(model: str, variant: str, count: str, *arms: str) -> None:
 
 
 if __name__ == "__main__":
-    for case in sys.argv[1:]:
+    has_failed = False
+    for case in sys.argv[1:] or CASES:
         function, *arguments = case.split(":")
-        globals()[function](*arguments)
+        try:
+            globals()[function](*arguments)
+        except Exception:
+            has_failed = True
+            say(case, failed=traceback.format_exc()[-800:])
+        finally:
+            for process in started:
+                process.kill()
+    print(f"The logs and figures are in {LOGS}", file=sys.stderr)
+    sys.exit(has_failed)

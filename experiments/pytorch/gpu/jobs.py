@@ -1,4 +1,4 @@
-"""Runs the murmur command and the scripts of this folder as processes, whose output goes to WORK/logs."""
+"""Runs the murmur command and the scripts of this folder as processes, whose output goes to WORK/logs with the figures."""
 
 import json
 import os
@@ -17,6 +17,14 @@ Figures = dict[str, Any]
 LOGS = WORK / "logs"
 LOGS.mkdir(parents=True, exist_ok=True)
 
+PATIENCE = 300
+"""The seconds after which a job is killed, so that one that hangs leaves the card to the other cases."""
+
+os.environ.setdefault("DEBUG", "murmur:discarded")  # The logs then say why a faster way was not used.
+
+
+started: list[subprocess.Popen[bytes]] = []
+
 
 class Job:
     def __init__(self, name: str, *command: object) -> None:
@@ -24,15 +32,20 @@ class Job:
         with (LOGS / f"{name}.log").open("w") as log:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
             self.process = subprocess.Popen(list(map(str, command)), cwd=WORK, **streams)  # type: ignore[call-overload]
+        started.append(self.process)
 
     @property
     def text(self) -> str:
         return (LOGS / f"{self.name}.log").read_text()
 
+    @property
+    def is_running(self) -> bool:
+        return self.process.poll() is None and time.time() < self.began + PATIENCE
+
     def find(self, pattern: str) -> str:
         while not (found := re.search(pattern, self.text)):
-            if self.process.poll() is not None:
-                raise RuntimeError(f"{self.name} has ended: {self.text[-600:]}")
+            if not self.is_running:
+                raise RuntimeError(f"{self.name} has ended or hangs: {self.text[-600:]}")
             time.sleep(0.2)
         return found[0]
 
@@ -40,6 +53,10 @@ class Job:
         return self.find(r"/ip4/127[^'\"\s]+#[^'\"\s]+")
 
     def wait(self) -> int:
+        try:
+            self.process.wait(self.began + PATIENCE - time.time())
+        except subprocess.TimeoutExpired:
+            self.process.kill()
         code: int = self.process.wait()
         self.seconds = self.seconds or round(time.time() - self.began, 1)
         return code
@@ -64,4 +81,7 @@ def python(name: str, script: str, *arguments: object) -> Job:
 
 
 def say(case: str, **figures: object) -> None:
-    print(json.dumps({"case": case, **figures}), flush=True)
+    line = json.dumps({"case": case, **figures})
+    print(line, flush=True)
+    with (LOGS / "figures.jsonl").open("a") as file:
+        print(line, file=file)

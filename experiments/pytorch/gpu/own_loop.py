@@ -12,6 +12,7 @@ from typing import Any
 
 import psutil
 import torch
+import torch.distributed.fsdp
 from inputs import TINY, WORK, book, llama
 
 import murmur_mesh

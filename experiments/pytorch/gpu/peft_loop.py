@@ -25,7 +25,10 @@ began = time.time()
 folder, path, steps, mode = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4]
 device = "cuda" if torch.cuda.is_available() else "cpu"
 tokenizer = transformers.AutoTokenizer.from_pretrained(folder)
-model = transformers.AutoModelForCausalLM.from_pretrained(folder, dtype=torch.bfloat16, device_map=device)
+# Kernels would be fetched from the Hub, and cuDNN's attention builds a plan for each new length. murmur uses neither.
+torch.backends.cuda.enable_cudnn_sdp(False)
+loading = {"dtype": torch.bfloat16, "device_map": device, "use_kernels": False}
+model = transformers.AutoModelForCausalLM.from_pretrained(folder, **loading)
 peft.get_peft_model(model, peft.LoraConfig(r=8, lora_alpha=16, target_modules="all-linear"))
 trained = [each for each in model.parameters() if each.requires_grad]
 optimizer = torch.optim.AdamW(trained, 1e-4, fused=True, capturable=mode != "plain" and device == "cuda")
