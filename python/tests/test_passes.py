@@ -98,7 +98,7 @@ class Recorder:
             ways = [way for way in ("padded", "packed", "compiled") if way in f"padded {model.tuning.way}"]
             self.now += self.seconds[ways[-1]]
 
-        assert model.passes.possible_attention
+        assert model.passes.can_pack(EXAMPLES)
         model.base.register_forward_pre_hook(tick)
         return model
 
@@ -137,7 +137,7 @@ def test_loss_and_gradient_are_those_of_peft_and_only_recurrent_layers_are_padde
 def test_the_blocks_see_no_padding_and_run_once_while_the_head_sees_one_chunk_at_a_time(monkeypatch):
     monkeypatch.setattr(logits, "MOST_LOGITS", 0)
     model, seen = adapted(), []
-    assert model.passes.attention
+    assert model.passes.can_pack(EXAMPLES)
     for module in model.base.model.layers[1].mlp, model.base.lm_head:
         module.register_forward_hook(lambda _, __, output: seen.append(output.shape[:2].numel()))
     model.gradients(EXAMPLES)

@@ -1,6 +1,7 @@
 """The worker of `--backend pytorch`. test/reference/pytorch-backend.test.ts tests it behind murmur."""
 
 import os
+import random
 import subprocess
 import sys
 import warnings
@@ -14,6 +15,7 @@ import torch
 from murmur_mesh._worker import Refusal
 from murmur_mesh._worker.__main__ import Worker
 from murmur_mesh._worker.architecture import linear_layers, mixture_note, skeleton
+from murmur_mesh._worker.batch_layout import PACKED_TOKENS
 from murmur_mesh._worker.cut import stage_skeleton
 from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, find_device, gpu_problem, is_out_of_memory, make_plan
 from murmur_mesh._worker.loading import unfused_heads, with_weights
@@ -85,49 +87,43 @@ def test_padding_checkpointing_and_the_cache_change_nothing(config):
 def test_a_batch_gives_the_tokens_of_single_examples(config):
     model = adapted(config)
     rows = model.greedy([{"prompt": each["tokens"], "count": 4} for each in EXAMPLES], [], 50)["values"].tolist()
-    for example, row in zip(EXAMPLES, rows, strict=True):
-        assert model.review(example["tokens"] + row, len(example["tokens"]), 50)["values"][:, 0].tolist() == row
-    single = [model.review(each["tokens"], 2, 10**6)["values"][:, 0] for each in EXAMPLES]
-    assert model.evaluate(EXAMPLES, best=True)["values"][2:].tolist() == torch.cat(single).tolist()
+    answered = [{"tokens": a["tokens"] + b, "first": len(a["tokens"])} for a, b in zip(EXAMPLES, rows, strict=True)]
+    assert model.review(answered, 50)["values"][:, 0].view(-1, 4).tolist() == rows
+    single = torch.cat([model.review([each | {"first": 2}], 50)["values"] for each in EXAMPLES])
+    torch.testing.assert_close(model.review([each | {"first": 2} for each in EXAMPLES], 50)["values"], single)
+    assert model.evaluate(EXAMPLES, best=True)["values"][2:].tolist() == single[:, 0].tolist()
 
 
-def lengths_read(model):
-    """Returns a list that gets the number of tokens of each pass."""
-    lengths = []
-    model.base.get_input_embeddings().register_forward_pre_hook(lambda _, args: lengths.append(args[0].shape[1]))
-    return lengths
+def shapes_read(model):
+    """Returns a list that gets the rows and the length of each pass."""
+    shapes = []
+    model.base.get_input_embeddings().register_forward_pre_hook(lambda _, args: shapes.append(args[0].shape))
+    return shapes
 
 
-@pytest.mark.parametrize("config", CONFIGS, ids=lambda config: config["model_type"])
-def test_a_review_does_not_change_what_its_prompt_generates(config):
-    model, tokens = adapted(config), EXAMPLES[1]["tokens"]
-    expected = [model.next_logits(each, 1)["values"] for each in (tokens[:5], [*tokens[:5], 1])]
-    model.review(tokens, 5, 50)
-    found = [model.next_logits(each, 1)["values"] for each in (tokens[:5], [*tokens[:5], 1])]
-    torch.testing.assert_close(found, expected, atol=1e-4, rtol=1e-3)
+@pytest.mark.parametrize("rows", [0, 4], ids=["evaluate", "validation"])
+def test_600_short_examples_are_scored_in_a_few_full_passes(rows):
+    model, draws = adapted(GRANITE), random.Random(0)
+    model.plan.rows = rows
+    lengths = [draws.randint(40, 70) for _ in range(600)]
+    examples = [{"tokens": draws.choices(range(50), k=n), "trained": [i >= 35 for i in range(n)]} for n in lengths]
+    requests = [each | {"first": 35} for each in examples]
+    expected = torch.cat([model.review([each], 50)["values"] for each in requests[:30]])
+    shapes, found = shapes_read(model), model.review(requests, 50)["values"]
+    torch.testing.assert_close(found[: len(expected)], expected)
+    assert len(shapes) <= 14
+    shapes.clear()
+    assert model.evaluate(examples)["values"][0].item() == pytest.approx(-found[:, 1].mean().item())
+    assert len(shapes) == 9
+    assert max(each.numel() for each in shapes) <= PACKED_TOKENS
 
 
-def test_a_reviewed_prompt_is_read_again_only_under_another_adapter():
-    model, tokens = adapted(GRANITE), EXAMPLES[1]["tokens"]
-    lengths, values = lengths_read(model), memoryview(model.parameters.clone().numpy())
-    model.choose_adapter("a", values)
-    for change in (lambda: None, lambda: model.set_adapter(values), lambda: model.choose_adapter("a", values)):
-        model.review(tokens, 5, 50)
-        change()
-        model.next_logits(tokens[:5], 1)
-    assert lengths == [8, 1, 8, 5, 8, 5]
-
-
-def test_a_review_without_room_for_its_cache_does_without():
-    model, tokens = adapted(GRANITE), EXAMPLES[1]["tokens"]
-    expected = model.review(tokens, 5, 50)["values"]
-
-    def exhaust(_, __, arguments):
-        if arguments["use_cache"]:
-            torch.empty(2**60)
-
-    model.base.register_forward_pre_hook(exhaust, with_kwargs=True)
-    torch.testing.assert_close(model.review(tokens, 5, 50)["values"], expected)
+def test_scoring_without_room_takes_fewer_tokens_and_leaves_the_micro_batch():
+    model = adapted(GRANITE)
+    expected = model.evaluate(EXAMPLES, best=True)["values"]
+    embedding = model.base.get_input_embeddings()
+    embedding.register_forward_pre_hook(lambda _, args: torch.empty(2**60) if args[0].numel() > 8 else None)
+    torch.testing.assert_close(model.evaluate(EXAMPLES, best=True)["values"], expected)
     assert model.plan.rows == 4
 
 

@@ -64,7 +64,7 @@ class Loaded:
             self.gradient(),
             self.gradient(EXAMPLES[:1], clip=0.01),
             self.ask("evaluate", examples=EXAMPLES),
-            self.ask("review", tokens=[1, 2, 3, 4], first=2, symbols=64)[1::3],
+            self.ask("review", requests=[{"tokens": [1, 2, 3, 4], "first": 2}], symbols=64)[1::3],
             self.ask("next_logits", tokens=[1, 2], sequences=1),
             self.ask("next_logits", tokens=[1, 2, 3], sequences=1),
         ]

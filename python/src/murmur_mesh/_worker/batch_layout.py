@@ -1,5 +1,6 @@
 """Divides a batch into passes, and lays each out as one array of integers, which goes to the device in one copy."""
 
+import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
@@ -11,7 +12,7 @@ from torch import Tensor
 from . import Json
 
 PACKED_TOKENS = 4096
-"""The most tokens of a packed pass with several examples. They fill any device, so more would only take memory."""
+"""The most tokens of a packed or scoring pass with several examples. They fill any device, so more only take memory."""
 
 IGNORED = -100
 """The target that `cross_entropy` leaves out."""
@@ -117,17 +118,21 @@ def padding_share(examples: list[Json]) -> float:
     return 1 - sum(sizes) / (len(sizes) * max(sizes))
 
 
-def micro_batches(examples: list[Json], most: int, is_packed: bool) -> Iterator[list[Json]]:
-    """Groups at `most` so many examples. Padded ones are grouped by their length, for less padding."""
+def micro_batches(examples: list[Json], most: int, is_packed: bool, budget: int | None = None) -> Iterator[list[Json]]:
+    """Groups at `most` so many examples, within a `budget` of tokens that counts padding too.
+
+    Padded examples are grouped by their length, for less padding.
+    """
+    budget = budget or (PACKED_TOKENS if is_packed else sys.maxsize)
     group: list[Json] = []
     tokens = 0
     for example in examples if is_packed else sorted(examples, key=lambda example: -len(example["tokens"])):
         size = len(example["tokens"]) - 1
-        if group and (len(group) == most or (is_packed and tokens + size > PACKED_TOKENS)):
+        if group and (len(group) == most or tokens + (size if is_packed else tokens // len(group)) > budget):
             yield group
             group, tokens = [], 0
         group.append(example)
-        tokens += size
+        tokens += size if is_packed else len(group[0]["tokens"]) - 1
     if group:
         yield group
 

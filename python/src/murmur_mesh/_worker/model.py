@@ -1,7 +1,7 @@
 """A base with LoRA, whose parameters and gradients are flat vectors in murmur's order."""
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
 from itertools import groupby
 from typing import Any
@@ -9,21 +9,20 @@ from typing import Any
 import torch
 from torch.nn.functional import cross_entropy
 from torch.nn.utils.rnn import pad_sequence
-from transformers import DynamicCache, DynamicLayer, GenerationConfig
+from transformers import GenerationConfig
 
 from . import Float16Overflow, Json, Refusal
 from .adapter import Adapter
-from .batch_layout import Pass, trained_tokens
+from .batch_layout import PACKED_TOKENS, trained_tokens
 from .blocks import Blocks
+from .clipping import RowClipping
 from .device import Plan, is_out_of_memory
 from .logits import Logits
 from .loss_scale import LossScale
 from .norms import fuse_norms
 from .passes import Passes
+from .static_steps import Slot, Slots
 from .tuning import Tuning
-
-SCORED_TOGETHER = 8
-"""A pass without a gradient keeps no activations, so it takes so many micro-batches."""
 
 
 class AdaptedModel:
@@ -32,10 +31,9 @@ class AdaptedModel:
     def __init__(self, base: Any, plan: Plan, lora: Json | None, loss_scale: Json | None = None) -> None:
         self.base, self.plan = base, plan
         self._device = plan.device.kind
-        self._caches: dict[tuple[str | int | None, ...], Any] = {}
-        self._reviewed: dict[tuple[str | int | None, ...], Any] = {}
-        """The KV cache of the last review's prompt, if it has one, under the key that `_caches` would give it."""
-        self._keeps_reviews = True
+        self._caches: dict[tuple[str | int | None, ...], Json | Slot] = {}
+        self._slots = Slots(plan, self._extend_cache)
+        self._scored_tokens = RowLimit(PACKED_TOKENS)
         self.adapters: dict[str, torch.Tensor] = {}
         self.chosen: str | None = None
         self.loss_scale = LossScale(**loss_scale or {}) if plan.dtype == torch.float16 else None
@@ -46,6 +44,7 @@ class AdaptedModel:
         self._result = torch.zeros(len(self.parameters) + 1 if plan.rows else 0, device=self._device)
         self.passes = Passes(base, plan, self.adapter)
         self.tuning = Tuning(self.passes, blocks, plan)
+        self.row_clipping = RowClipping(self.passes, self.adapter, plan)
         base.eval()
         for module in base.modules():
             # In evaluation mode, bitsandbytes may repack weights for a CPU kernel that has no backward pass.
@@ -58,14 +57,12 @@ class AdaptedModel:
     def set_adapter(self, values: memoryview) -> None:
         self.parameters.copy_(torch.frombuffer(values, dtype=torch.float32))
         self._caches.clear()
-        self._reviewed.clear()
 
     def choose_adapter(self, name: str, values: memoryview) -> None:
         """Switches among several adapters. Only an adapter's first request has `values`."""
         if values:
             self.adapters[name] = self._stored(values)
             self._caches = {key: cache for key, cache in self._caches.items() if key[0] != name}
-            self._reviewed.clear()
         if values or name != self.chosen:
             self.parameters.copy_(self.adapters[name])
             self.chosen = name
@@ -102,67 +99,60 @@ class AdaptedModel:
         def clipped(limit: float) -> torch.Tensor:
             total, count = torch.zeros_like(self._result), trained_tokens(examples)
             # The sequences of one conversation carry the same `record`, and count as one example.
-            for _, group in groupby(examples, lambda each: each.get("record", object())):
-                record = list(group)
+            records = [list(group) for _, group in groupby(examples, lambda each: each.get("record", object()))]
+            if self.row_clipping.works():
+                self.row_clipping.add([record[0] for record in records if len(record) == 1], limit, count, total)
+                records = [record for record in records if len(record) > 1]
+            for record in records:
                 own = mean(record)
                 total[:-1] += own[:-1] * (limit / own[:-1].norm()).clamp(max=1)
                 total[-1] += own[-1] * trained_tokens(record) / count
             return total
 
         self.adapter.refresh()
-        with self.tuning.step(examples if clip is None else examples[:1], steps_left):
+        # Passes that clip by row are neither packed nor compiled.
+        tuned = examples if clip is None else [] if self.row_clipping.is_proven else examples[:1]
+        with self.tuning.step(tuned, steps_left):
             reply = self._within_memory(lambda: mean(examples) if clip is None else clipped(clip))
         return reply | {"rehearsedMs": 1000 * self.tuning.rehearsed_seconds}
 
     def evaluate(self, examples: list[Json], best: bool = False) -> Json:
         """Loss and accuracy; with `best`, then the most probable token in place of each trained one."""
 
-        def measure() -> torch.Tensor:
-            sums = torch.zeros(2, device=self._device)
-            predicted: dict[int, torch.Tensor] = {}
-            for own in self.passes.of(examples, self.plan.rows * SCORED_TOGETHER):
-                found = [sums[:0]]
-                for logits, targets in self._predict(own):
-                    tokens = logits.argmax(1)
-                    sums += torch.stack([cross_entropy(logits, targets, reduction="sum"), (tokens == targets).sum()])
-                    found.append(tokens.float())
-                counts = [sum(each["trained"][1:]) for each in own.examples]
-                predicted |= zip(map(id, own.examples), torch.cat(found).split(counts), strict=True)
-            means = sums / trained_tokens(examples)
-            return torch.cat([means, *(predicted[id(example)] for example in examples)]) if best else means
+        def measure(logits: torch.Tensor, targets: torch.Tensor) -> list[torch.Tensor]:
+            tokens = logits.argmax(1)
+            return [cross_entropy(logits, targets, reduction="none"), tokens == targets, tokens]
 
-        self.adapter.refresh()
-        return self._within_memory(measure)
+        reply = self._score(examples, measure)
+        means = reply["values"][:, :2].sum(0) / trained_tokens(examples)
+        return reply | {"values": torch.cat([means, reply["values"][:, 2]]) if best else means}
 
-    @torch.no_grad()
-    def review(self, tokens: list[int], first: int, symbols: int) -> Json:
-        """For each token from `first` on: the most probable one, its own log-probability, and the former's lead.
+    def review(self, requests: list[Json], symbols: int) -> Json:
+        """For a request's `tokens` from `first` on: the most probable one, its own log-probability, the former's lead."""
 
-        The prompt's KV cache is kept, because an evaluation often goes on to generate from that prompt.
-        """
+        def measure(logits: torch.Tensor, targets: torch.Tensor) -> list[torch.Tensor]:
+            top, best = logits[:, :symbols].topk(2)
+            return [best[:, 0], -cross_entropy(logits[:, :symbols], targets, reduction="none"), top[:, 0] - top[:, 1]]
+
+        examples = [each | {"trained": [i >= each["first"] for i in range(len(each["tokens"]))]} for each in requests]
+        return self._score(examples, measure)
+
+    def _score(self, examples: list[Json], measure: Callable[..., list[torch.Tensor]]) -> Json:
+        """A row for each trained token, with the three columns that `measure` makes of logits and targets."""
 
         def compute() -> torch.Tensor:
-            self._reviewed.clear()
-            row, found = torch.tensor(tokens, device=self._device), []
-            wanted = torch.arange(first - 1, len(tokens) - 1, device=self._device)
-            forward = Logits(self.base, wanted, input_ids=row[None, :-1], use_cache=self._keeps_reviews)
-            for place, _, chunk in forward.chunks():
-                logits = self._checked(chunk)[:, :symbols]
-                top, best = logits.topk(2)
-                likelihood = -cross_entropy(logits, row[first:][place], reduction="none")
-                found.append(torch.stack([best[:, 0], likelihood, top[:, 0] - top[:, 1]], 1))
-            for key, cache in _cache_of(forward.output).items():
-                # Recurrent layers and sliding windows have forgotten their earlier states.
-                if first > 1 and type(cache) is DynamicCache and {*map(type, cache.layers)} == {DynamicLayer}:
-                    cache.crop(first - len(tokens))
-                    self._reviewed[(self.chosen, *tokens[: first - 1])] = {key: cache}
-            return torch.cat(found)
+            none = torch.zeros(0, 3, device=self._device)
+            scores: dict[int, torch.Tensor] = {}
+            for own in self.passes.of(examples, len(examples), self._scored_tokens.most):
+                chunks = (measure(self._checked(logits), targets) for logits, targets in self.passes.predict(own))
+                rows = torch.cat([none, *(torch.stack([each.float() for each in columns], 1) for columns in chunks)])
+                counts = [sum(each["trained"][1:]) for each in own.examples]
+                scores |= zip(map(id, own.examples), rows.split(counts), strict=True)
+            return torch.cat([none, *(scores[id(example)] for example in examples)])
 
-        def shrink() -> bool:
-            kept, self._keeps_reviews = self._keeps_reviews, False
-            return kept or self._shrink()
-
-        return self._within_memory(compute, shrink)
+        self.adapter.refresh()
+        longest = max((len(each["tokens"]) - 1 for each in examples), default=1)
+        return self._within_memory(compute, partial(self._scored_tokens.halve, len(examples) * longest, longest))
 
     @torch.no_grad()
     def next_logits(self, tokens: list[int], sequences: int) -> Json:
@@ -170,16 +160,25 @@ class AdaptedModel:
         return self._within_memory(partial(self._next_logits, tokens, sequences))
 
     def _next_logits(self, tokens: list[int], sequences: int) -> torch.Tensor:
-        known = (self.chosen, *tokens[:-1])
-        cache = self._caches.pop(known, None) or self._reviewed.pop(known, {})
-        inputs = torch.tensor([tokens[-1:] if cache else tokens], device=self._device)
-        wanted = torch.full((1,), inputs.shape[1] - 1, device=self._device)
-        forward = Logits(self.base, wanted, input_ids=inputs, use_cache=True, **cache)
-        logits = self._checked(next(forward.chunks())[2])
-        self._caches[(self.chosen, *tokens)] = _cache_of(forward.output)
+        cache = self._caches.pop((self.chosen, *tokens[:-1]), {})
+        if isinstance(cache, Slot) and len(tokens) <= cache.capacity:
+            self.adapter.refresh_if_changed()
+            logits = self._checked(cache.step(tokens[-1]))
+        else:
+            known = {} if isinstance(cache, Slot) else cache
+            inputs = torch.tensor([tokens[-1:] if known else tokens], device=self._device)
+            logits, grown = self._extend_cache(inputs, known)
+            self._checked(logits)
+            cache = self._slots.take(grown, len(tokens), self._caches.values()) or grown
+        self._caches[(self.chosen, *tokens)] = cache
         if len(self._caches) > sequences:
             del self._caches[next(iter(self._caches))]
         return logits
+
+    def _extend_cache(self, inputs: torch.Tensor, cache: Json) -> tuple[torch.Tensor, Json]:
+        wanted = torch.full((1,), inputs.shape[1] - 1, device=self._device)
+        forward = Logits(self.base, wanted, input_ids=inputs, use_cache=True, **cache)
+        return next(forward.chunks())[2], _cache_of(forward.output)
 
     @torch.no_grad()
     def greedy(self, requests: list[Json], ends: list[int], symbols: int) -> Json:
@@ -212,9 +211,6 @@ class AdaptedModel:
         )
         return tokens[:, width:].contiguous()
 
-    def _predict(self, own: Pass) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
-        return ((self._checked(logits), targets) for logits, targets in self.passes.predict(own))
-
     def _checked(self, logits: torch.Tensor) -> torch.Tensor:
         """In training, the loss scale looks for an overflow, once for the whole batch."""
         if self.loss_scale and not logits.sum().isfinite():
@@ -223,10 +219,9 @@ class AdaptedModel:
 
     def _drop_recomputable(self) -> bool:
         """Frees what the device holds between requests and can compute again. Returns whether there was any."""
-        had_any = bool(self._caches or self._reviewed)
+        had_any = bool(self._caches)
         self._caches.clear()
-        self._reviewed.clear()
-        return had_any
+        return self._slots.give_up() or had_any
 
     def _shrink(self) -> bool:
         """Makes later passes need less memory. Returns False if they cannot need less."""

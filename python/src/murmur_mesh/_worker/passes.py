@@ -15,7 +15,7 @@ from .batch_layout import PACKED_TOKENS, Inputs, Pass, micro_batches, trained_to
 from .device import CPU, Plan, is_out_of_memory
 from .logits import Logits
 from .packed_attention import HAS_VARLEN, Kernel, PackedAttention, unpacked
-from .rehearsal import TOLERANCES, Outcome, Rehearsal, log_failure, observe, relative_difference
+from .rehearsal import TOLERANCES, Outcome, Rehearsal, centred, log_failure, observe, relative_difference
 
 PROBE_SIZES = 9, 4, 6
 """The tokens of the examples on which packing is tried. In short ones, anything that crosses a bound weighs much."""
@@ -87,10 +87,10 @@ class Passes:
                 self.possible_attention = None
         return bool(self.possible_attention)
 
-    def of(self, examples: list[Json], most: int) -> Iterator[Pass]:
-        """Divides examples into passes of at `most` so many."""
-        is_packed = self.packs and all(map(self.can_pack, micro_batches(examples, most, True)))
-        return (self._pass(each, self.attention) for each in micro_batches(examples, most, is_packed))
+    def of(self, examples: list[Json], most: int, budget: int | None = None) -> Iterator[Pass]:
+        """Divides examples into passes of at `most` so many. See `micro_batches` for the `budget`."""
+        is_packed = self.packs and all(map(self.can_pack, micro_batches(examples, most, True, budget)))
+        return (self._pass(each, self.attention) for each in micro_batches(examples, most, is_packed, budget))
 
     def drawn(self, sizes: Iterable[int]) -> list[Json]:
         """Examples of random tokens, which are the same in every run."""
@@ -100,6 +100,14 @@ class Passes:
 
     def train(self, inputs: Inputs) -> None:
         self._train(inputs, self.attention)
+
+    def row_gradients(self, examples: list[Json]) -> Tensor:
+        """Trains on padded examples, and returns the gradient of each one's summed loss as a row of its own."""
+        self.weight.fill_(1)
+        inputs = Pass(examples, False).upload(self._plan.device.kind)
+        with self._adapter.by_row(len(examples)) as backward, self._forward(inputs, None) as forward:
+            gradient = self._head_gradient(forward, inputs)
+            return backward(forward.hidden, gradient)
 
     def observe(self, compute: Callable[[], object]) -> Outcome:
         return observe(compute, self.loss, self._adapter.pass_gradient)
@@ -112,7 +120,7 @@ class Passes:
     def predict(self, own: Pass) -> Iterator[tuple[Tensor, Tensor]]:
         """Yields the logits and the targets of a pass's trained tokens, in chunks."""
         inputs = own.upload(self._plan.device.kind)
-        with self._forward(inputs, self.attention if own.is_packed else None) as forward:
+        with self._forward(inputs, self.attention) as forward:
             for place, _, logits in forward.chunks():
                 if len(targets := inputs.targets[: own.scored][place]):
                     yield logits[: len(targets)], targets
@@ -127,13 +135,18 @@ class Passes:
 
     def _train(self, inputs: Inputs, attention: PackedAttention | None) -> None:
         with self._forward(inputs, attention) as forward:
-            losses, gradients = [], []
-            for place, rows, logits in forward.chunks():
-                loss = cross_entropy(logits, inputs.targets[place], reduction="sum")
-                gradients.append(torch.autograd.grad(loss, rows, self.weight)[0])
-                losses.append(loss.detach())
-            self._adapter.backward(forward.hidden, torch.cat(gradients))
+            gradient = self._head_gradient(forward, inputs)
+            self._adapter.backward(forward.hidden, gradient)
+
+    def _head_gradient(self, forward: Logits, inputs: Inputs) -> Tensor:
+        """Computes `loss`, and returns the gradient of the head's input."""
+        losses, gradients = [], []
+        for place, rows, logits in forward.chunks():
+            loss = cross_entropy(logits, inputs.targets[place], reduction="sum")
+            gradients.append(torch.autograd.grad(loss, rows, self.weight)[0])
+            losses.append(loss.detach())
         torch.sum(torch.stack(losses), 0, out=self.loss)
+        return torch.cat(gradients)
 
     def _probe(self, examples: list[Json], attention: PackedAttention | None) -> Outcome:
         self.weight.fill_(1 / trained_tokens(examples))
@@ -147,13 +160,15 @@ class Passes:
         count, rest = divmod(max(row - longest, PROBE_SIZES[0]), longest)
         examples = self.drawn(size + 1 for size in [rest, *[longest] * (count + 1)] if size)
         for each in examples:
-            each["trained"] = [each is examples[-1] and i > longest - COMPARED_TOKENS for i in range(len(each["tokens"]))]
+            each["trained"] = [
+                each is examples[-1] and i > longest - COMPARED_TOKENS for i in range(len(each["tokens"]))
+            ]
 
         def logits(some: list[Json], way: PackedAttention | None) -> Tensor:
             own = self._pass(some, way)
             with self._forward(own.upload(self._plan.device.kind), way) as forward:
                 found = next(forward.chunks())[2][: own.scored]
-            return found - found.mean(1, keepdim=True)
+            return centred(found)
 
         alone = logits(examples[-1:], None)
         try:

@@ -69,6 +69,11 @@ def relative_difference(found: Tensor, usual: Tensor) -> float:
     return float((found.float() - usual.float()).norm() / usual.float().norm().clamp(min=1e-30))
 
 
+def centred(logits: Tensor) -> Tensor:
+    """Takes away what a token's logits have in common, which means nothing and would hide a difference."""
+    return logits - logits.mean(1, keepdim=True)
+
+
 def log_failure(way: str, cause: Exception | Rehearsal | str) -> None:
     """Tells murmur's debug log why a way is not used. People share that log, so an error's text stays out of it."""
     if isinstance(cause, Exception):

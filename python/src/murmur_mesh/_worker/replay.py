@@ -52,7 +52,9 @@ class Replays:
         """Replays a pass, unless it has no graph or should get a shorter one. See `pays` for `rest`."""
         # A longer bucket's graph serves too, if it takes less time than launching the kernels would.
         fitting = [each for each in self._graphs if own.fits(each.shape)]
-        useful = [each for each in fitting if each.shape.length == own.shape.length or each.seconds < self._host_seconds]
+        useful = [
+            each for each in fitting if each.shape.length == own.shape.length or each.seconds < self._host_seconds
+        ]
         graph = min(useful, key=lambda each: each.shape.length, default=None)
         if not graph or graph.shape.length > own.shape.length:
             self._seen[_bucket(own)] += 1
