@@ -60,36 +60,13 @@ const mostTokens = ({ answer }: Answer): number => 2 * answer.length + 32
 export const answerContext = (example: Example): number =>
   Math.max(0, ...answersOf(example).map(each => each.prompt.length + mostTokens(each)))
 
-const requestFor = ({ generator }: AnsweringModel, wanted: Answer): { prompt: number[]; count: number } => ({
-  prompt: wanted.prompt,
-  count: Math.min(mostTokens(wanted), generator.context - wanted.prompt.length),
-})
+/** Returns the most tokens that are generated for an answer. */
+export const answerLimit = ({ generator }: AnsweringModel, wanted: Answer): number =>
+  Math.min(mostTokens(wanted), generator.context - wanted.prompt.length)
 
-const greedyTokens = (model: AnsweringModel, wanted: Answer, signal: AbortSignal): AsyncIterable<{ token: number }> =>
-  model.generator.generate({ ...requestFor(model, wanted), ends: model.ends, temperature: 0, seed: 0 }, signal)
-
-/**
- * The most tokens of white space around an exact answer. A base may write nothing but line breaks, and waiting for its
- * limit would make an evaluation many times as long.
- */
-const MOST_BLANKS = 3
-
-/** Returns whether greedy decoding spells the wanted answer. It stops at the first token that rules this out. */
-export async function generatesExactly(model: AnsweringModel, wanted: Answer, signal: AbortSignal): Promise<boolean> {
-  const expected = answerText(model, wanted.answer)
-  const tokens: number[] = []
-  let [text, blanks] = ['', 0]
-  for await (const { token } of greedyTokens(model, wanted, signal)) {
-    const wasWhole = text.trimEnd() === expected
-    tokens.push(token)
-    text = model.tokenizer.decode(tokens).trimStart()
-    if ((text === '' || wasWhole) && ++blanks > MOST_BLANKS) return false
-    // The next token may complete a character.
-    if (text.trimEnd() !== expected && !expected.startsWith(text.replace(/\ufffd+$/, ''))) return false
-  }
-  signal.throwIfAborted()
-  return text.trimEnd() === expected
-}
+/** Returns how many answers to generate at once, with a generator that was opened for so many `sequences`. */
+export const answersTogether = ({ greedyTokens = 0, context }: TokenGenerator, sequences: number): number =>
+  Math.max(sequences, Math.floor(greedyTokens / context))
 
 /** Generates answers by greedy decoding, in one batch, and scores each against the wanted one. */
 export async function generateAnswers(
@@ -98,12 +75,12 @@ export async function generateAnswers(
   signal: AbortSignal,
 ): Promise<GeneratedAnswer[]> {
   const { generator, ends } = model
-  const requests = wanted.map(each => requestFor(model, each))
-  const generate = (each: Answer): Promise<number[]> =>
-    Array.fromAsync(greedyTokens(model, each, signal), ({ token }) => token)
+  const requests = wanted.map(each => ({ prompt: each.prompt, count: answerLimit(model, each) }))
+  const generate = (request: (typeof requests)[number]): Promise<number[]> =>
+    Array.fromAsync(generator.generate({ ...request, ends, temperature: 0, seed: 0 }, signal), ({ token }) => token)
   const generated = await (generator.greedy && requests.length > 1
     ? generator.greedy({ requests, ends }, signal)
-    : Promise.all(wanted.map(generate)))
+    : Promise.all(requests.map(generate)))
   signal.throwIfAborted()
   return generated.map((tokens, i) => {
     const text = answerText(model, tokens)

@@ -1,7 +1,9 @@
 import { textBytes } from '../data/chat/text-format.ts'
-import { type Answer, answersOf, answerText } from '../data/examples/answers.ts'
+import { answersOf } from '../data/examples/answers.ts'
 import type { ExampleSet } from '../data/examples/example-set.ts'
-import { type AnsweringModel, type GeneratedAnswer, generateAnswers, generatesExactly } from './generated-answers.ts'
+import { exactMatches } from './exact-match.ts'
+import { type AnsweringModel, answersTogether, type GeneratedAnswer, generateAnswers } from './generated-answers.ts'
+import { reviewAll, reviewGroups } from './review-all.ts'
 
 export interface ExampleScore {
   /** The mean loss over the tokens of the answers, in nats. */
@@ -40,37 +42,42 @@ export async function scoreExamples(
   signal: AbortSignal,
   { samples = [], sequences = 1, onProgress }: ScoreInit = {},
 ): Promise<ExampleScore> {
+  const { generator } = model
   const sums = { loss: 0, tokens: 0, bytes: 0, right: 0, exact: 0, examples: 0 }
   const examples = set.sizes.length
   const each: ExampleScore['each'] = new Array(examples)
   const answers = new Map<number, GeneratedAnswer>()
   const report = (): void =>
     onProgress?.((sums.examples + answers.size) / (examples + samples.length), sums.loss / sums.tokens)
-  const score = async (index: number): Promise<void> => {
-    const own = { loss: 0, isExact: true }
-    for (const { prompt, answer } of answersOf(set.at(index))) {
-      const reviewed = await model.generator.review([...prompt, ...answer], prompt.length, signal)
-      const best = reviewed.map(each => each.best)
-      own.loss -= reviewed.reduce((sum, { logProbability }) => sum + logProbability, 0)
-      own.isExact &&= await reproduces(model, { prompt, answer, best }, signal)
+  const score = async (indices: number[]): Promise<void> => {
+    const wanted = indices.flatMap(index => answersOf(set.at(index)).map(answer => ({ ...answer, index })))
+    const requests = wanted.map(({ prompt, answer }) => ({ tokens: [...prompt, ...answer], first: prompt.length }))
+    const reviews = await reviewAll(generator, requests, signal)
+    const reviewed = wanted.map((answer, i) => ({ ...answer, best: reviews[i]!.map(token => token.best) }))
+    const matches = await exactMatches(model, reviewed, signal)
+    for (const index of indices) each[index] = { loss: 0, isExact: true }
+    for (const [i, { index, answer, best }] of reviewed.entries()) {
+      const loss = -reviews[i]!.reduce((sum, { logProbability }) => sum + logProbability, 0)
+      each[index]!.loss += loss
+      each[index]!.isExact &&= matches[i]!
+      sums.loss += loss
       sums.tokens += answer.length
       sums.bytes += textBytes(model.tokenizer, answer, model.ends)
-      sums.right += answer.filter((token, i) => token === best[i]).length
+      sums.right += answer.filter((token, at) => token === best[at]).length
     }
-    each[index] = own
-    sums.loss += own.loss
-    sums.exact += Number(own.isExact)
-    sums.examples++
+    sums.exact += indices.filter(index => each[index]!.isExact).length
+    sums.examples += indices.length
     report()
   }
   const sampled = new Map(samples.map(index => [index, answersOf(set.at(index)).at(-1)!]))
-  for (const index of set.sizes.keys()) if (!sampled.has(index)) await score(index)
+  const first = set.sizes.keys().filter(index => generator.reviewBatch || !sampled.has(index))
+  for (const group of reviewGroups(generator, first, index => set.sizes[index]!)) await score(group)
   // Answers of similar length share a batch, so that they end together.
   const waiting = [...sampled].sort(([, a], [, b]) => b.answer.length - a.answer.length)
   while (waiting.length > 0) {
-    const batch = waiting.splice(0, sequences)
-    // This leaves each prompt in the KV cache, where generation finds it.
-    await Promise.all(batch.map(([index]) => score(index)))
+    const batch = waiting.splice(0, answersTogether(generator, sequences))
+    // Without `reviewBatch`, this leaves each prompt in the KV cache, where generation finds it.
+    if (!generator.reviewBatch) await Promise.all(batch.map(([index]) => score([index])))
     const generated = await generateAnswers(
       model,
       batch.map(([, wanted]) => wanted),
@@ -89,21 +96,4 @@ export async function scoreExamples(
     answers: samples.map(index => answers.get(index)!),
     metrics: { accuracy: right / tokens, exactMatch: exact / examples },
   }
-}
-
-/**
- * Returns whether greedy decoding reproduces an answer. Up to its first wrong token, it would produce `best`, which one
- * pass over the right answer has shown. So it is run only where other tokens may still spell the same text.
- */
-async function reproduces(
-  model: AnsweringModel,
-  { prompt, answer, best }: Answer & { best: number[] },
-  signal: AbortSignal,
-): Promise<boolean> {
-  const wrong = answer.findIndex((token, i) => token !== best[i])
-  if (wrong < 0) return true
-  const expected = answerText(model, answer)
-  const begun = answerText(model, best.slice(0, wrong + 1)).replace(/\ufffd+$/, '')
-  if (model.ends.includes(best[wrong]!)) return begun === expected
-  return expected.startsWith(begun) && (await generatesExactly(model, { prompt, answer }, signal))
 }

@@ -14,6 +14,8 @@ export interface TokenGenerator {
   generate(init: GenerationInit, signal: AbortSignal): AsyncIterable<GeneratedToken>
   /** Decodes a batch greedily. Only generators whose concurrent calls of `generate` share no work have it. */
   readonly greedy?: ((batch: GreedyBatch, signal: AbortSignal) => Promise<number[][]>) | undefined
+  /** The tokens of all sequences that `greedy` takes at once, if that is more than it was opened for, as on a GPU. */
+  readonly greedyTokens?: number | undefined
   /**
    * Scores given tokens, from the one at index `first` on. This takes about as long as reading them as a prompt.
    * @param first must be an integer in [1, length]
@@ -27,12 +29,20 @@ export interface TokenGenerator {
     signal: AbortSignal,
     adapter?: string,
   ): Promise<readonly ReviewedToken[]>
+  /** Reviews many sequences in shared passes. Only generators for which that is faster have it. */
+  reviewBatch?(requests: readonly ReviewRequest[], signal: AbortSignal): Promise<ReviewedToken[][]>
   /**
    * Call it when the model's parameters have changed, so that later sequences use nothing that was computed with the
    * old ones.
    */
   forget(): void
   close(): Promise<void>
+}
+
+/** The arguments of `TokenGenerator.review`. */
+export interface ReviewRequest {
+  tokens: readonly number[]
+  first: number
 }
 
 export interface GreedyBatch {

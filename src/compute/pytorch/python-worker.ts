@@ -1,5 +1,6 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import * as z from 'zod'
+import { debug } from '../../core/debug-log.ts'
 import { type ErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
 import { Frames } from '../../core/frames/frames.ts'
 import { type MemoryAddress, openShared } from '../../core/frames/shared-memory.ts'
@@ -12,7 +13,7 @@ export const INSTALL_PYTORCH =
   'run `pip install "./python[finetune]"` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it'
 
 /** The protocol's version, as in python/src/murmur_mesh/_worker/__main__.py. */
-const PROTOCOL = 4
+const PROTOCOL = 5
 
 /** The deadline of a request, in case a device hangs. One step of a large model on a CPU can take most of an hour. */
 const DEADLINE_MS = 3 * 3_600_000
@@ -45,6 +46,8 @@ export type Reply<Fields> = Fields & { values: Float32Array; bytes: Uint8Array }
 
 const replySchema = z.looseObject({
   cpuMs: z.number().default(0),
+  /** Why faster ways of computing are not used. */
+  discarded: z.array(z.string()).default([]),
   error: z.object({ code: z.custom<ErrorCode>(), message: z.string() }).optional(),
 })
 
@@ -190,6 +193,7 @@ export class PythonWorker implements AsyncDisposable {
     })
     this.#hasAnswered = true
     addChildTime(reply.cpuMs)
+    for (const line of reply.discarded) debug.discarded?.('%s', line)
     if (reply.error) throw new MurmurError({ ...reply.error, details: { backend: 'pytorch' } })
     return { ...(reply as Fields), bytes, values: new Float32Array(bytes.buffer, 0, Math.floor(bytes.length / 4)) }
   }

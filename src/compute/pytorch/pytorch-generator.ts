@@ -5,11 +5,15 @@ import type {
   GenerationInit,
   GreedyBatch,
   ReviewedToken,
+  ReviewRequest,
   TokenGenerator,
 } from '../generate/token-generator.ts'
 import type { AdapterSet } from './adapter-set.ts'
 import type { LoadedBase } from './load-base.ts'
 import type { PythonWorker } from './python-worker.ts'
+
+/** The tokens of a batch of answers on a GPU, whose KV cache takes 9 GB at 8B. The worker halves what does not fit. */
+const GREEDY_TOKENS = 2 ** 16
 
 /**
  * Generates with PyTorch. It gets logits from a Python worker and samples here, so that penalties and constraints work
@@ -19,15 +23,21 @@ export class PytorchGenerator implements TokenGenerator {
   readonly context: number
   /** See `LoadedBase`. */
   readonly weights: string
+  readonly greedyTokens: number | undefined
   readonly #worker: PythonWorker
   readonly #limits: GenerationLimits & { sequences: number }
   readonly #adapters: AdapterSet
   /** The names of the adapters whose values the worker has received. */
   readonly #sent = new Set<string | undefined>()
 
-  constructor({ worker, weights }: LoadedBase, adapters: AdapterSet, limits: GenerationLimits & { sequences: number }) {
+  constructor(
+    { worker, weights, isAccelerated }: LoadedBase,
+    adapters: AdapterSet,
+    limits: GenerationLimits & { sequences: number },
+  ) {
     this.context = limits.context
     this.weights = weights
+    this.greedyTokens = isAccelerated ? GREEDY_TOKENS : undefined
     this.#worker = worker
     this.#adapters = adapters
     this.#limits = limits
@@ -63,11 +73,16 @@ export class PytorchGenerator implements TokenGenerator {
     signal: AbortSignal,
     adapter?: string,
   ): Promise<ReviewedToken[]> {
-    if (new Review(tokens, first, this.#limits).isComplete) return []
-    const values = await this.#request('review', { tokens, first, symbols: this.#limits.symbols }, signal, adapter)
-    return tokens
-      .slice(first)
-      .map((_, i) => ({ best: values[3 * i]!, logProbability: values[3 * i + 1]!, margin: values[3 * i + 2]! }))
+    return (await this.reviewBatch([{ tokens, first }], signal, adapter))[0]!
+  }
+
+  async reviewBatch(all: readonly ReviewRequest[], signal: AbortSignal, adapter?: string): Promise<ReviewedToken[][]> {
+    const requests = all.filter(({ tokens, first }) => !new Review(tokens, first, this.#limits).isComplete)
+    if (requests.length === 0) return all.map(() => [])
+    const values = await this.#request('review', { requests, symbols: this.#limits.symbols }, signal, adapter)
+    let at = 0
+    const next = (): ReviewedToken => ({ best: values[at++]!, logProbability: values[at++]!, margin: values[at++]! })
+    return all.map(({ tokens, first }) => tokens.slice(first).map(next))
   }
 
   forget(): void {

@@ -4,8 +4,8 @@ import type { Batch, Measurement } from '../engine/engine.ts'
 import type { LoadedBase } from './load-base.ts'
 import type { PythonWorker, RequestInit } from './python-worker.ts'
 
-/** A GPU needs hardly longer for so many short examples than for one. */
-const SCORED_TOGETHER = 32
+/** The examples of one request to a GPU. The worker divides them into passes by a budget of tokens. */
+const SCORED_TOGETHER = 256
 
 interface PytorchPassesInit {
   /** Length of a window of text. */

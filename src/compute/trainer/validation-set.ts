@@ -83,8 +83,8 @@ export class ValidationSet {
   }
 
   #batched(answers: readonly Batch[]): Batch[] {
-    const { validation } = this.#c
-    const size = validation[0]!.sizes!.length
+    const { validation, replica } = this.#c
+    const size = replica.scoredTogether ?? validation[0]!.sizes!.length
     return Array.from({ length: Math.ceil(answers.length / size) }, (_, i) => {
       const some = answers.slice(i * size, (i + 1) * size)
       return validation[i]?.sizes?.length === some.length ? validation[i] : exampleBatch(some.flatMap(examplesIn))

@@ -39,8 +39,12 @@ export class NewestParameters implements TokenGenerator {
   }
 
   get greedy(): TokenGenerator['greedy'] {
-    const { greedy } = this.#components.generator
-    return greedy && ((batch, signal) => this.#newest(signal).then(() => greedy(batch, signal)))
+    const { generator } = this.#components
+    return generator.greedy && ((batch, signal) => this.#newest(signal).then(() => generator.greedy!(batch, signal)))
+  }
+
+  get greedyTokens(): number | undefined {
+    return this.#components.generator.greedyTokens
   }
 
   async review(tokens: readonly number[], first: number, signal: AbortSignal): Promise<readonly ReviewedToken[]> {

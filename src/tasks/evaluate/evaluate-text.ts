@@ -1,5 +1,6 @@
 import { formatOfModel } from '../../compute/data/chat/text-format.ts'
 import { sequenceLoss } from '../../compute/decoder/sequence-loss.ts'
+import { reviewAll, reviewGroups } from '../../compute/generate/review-all.ts'
 import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import { usage } from '../../core/errors.ts'
@@ -108,8 +109,10 @@ export async function textLoss(
   try {
     const sizes = sizesOf(sequences, model)
     let sum = 0
-    for (const sequence of sequences)
-      for (const { logProbability } of await generator.review([...sequence], 1, signal)) sum -= logProbability
+    for (const group of reviewGroups(generator, sequences, ({ length }) => length)) {
+      const requests = group.map(sequence => ({ tokens: [...sequence], first: 1 }))
+      for (const { logProbability } of (await reviewAll(generator, requests, signal)).flat()) sum -= logProbability
+    }
     return { ...sizes, loss: sum / sizes.tokens, weights }
   } finally {
     await generator.close()

@@ -4,6 +4,7 @@ import { batchedSequences } from '../../../compute/decoder/batched-sequences.ts'
 import {
   answerContext,
   answerMetrics,
+  answersTogether,
   type GeneratedAnswer,
   generateAnswers,
   MOST_GENERATED,
@@ -58,8 +59,9 @@ export function answerJudge(
     const sequences = memory === undefined ? batchedSequences(model, context, Math.min(SEQUENCES, examples.length)) : 1
     const generator = await followTraining(model, { backend, threads: description.threads, context, sequences, signal })
     try {
-      // The deadline discards a whole batch, so the first ones are small.
-      for (let size = 1; examples.length > 0; size = Math.min(sequences, 2 * size)) {
+      // The deadline discards a whole batch, so the first ones are small, unless a GPU needs no longer for many.
+      const full = answersTogether(generator, sequences)
+      for (let size = generator.greedyTokens ? full : 1; examples.length > 0; size = Math.min(full, 2 * size)) {
         const wanted = examples.splice(0, size).map(example => answersOf(example).at(-1)!)
         const answers: GeneratedAnswer[][] = []
         for (current of adapters) answers.push(await generateAnswers({ ...model, generator }, wanted, signal))

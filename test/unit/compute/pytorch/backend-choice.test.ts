@@ -32,7 +32,7 @@ const train = (...args: string[]): Promise<{ stderr: string }> =>
 /** Makes murmur find a Python that gives these replies, and crashes at any other request. */
 function scriptPython(replies: object): void {
   const script = `#!${process.execPath}
-    const replies = ${JSON.stringify({ hello: { protocol: 4, versions: {} }, ...replies })}
+    const replies = ${JSON.stringify({ hello: { protocol: 5, versions: {} }, ...replies })}
     process.stdin.on('data', bytes => {
       const task = /"task":"(\\w+)"/.exec(bytes)?.[1]
       if (!task) return

@@ -11,7 +11,7 @@ test("values take the pipe if the worker's path names another file here", async 
   // Answers hello, and then echoes every frame.
   const script = `#!${process.execPath}
     const path = '/proc/' + process.pid + '/fd/' + require('fs').openSync(${JSON.stringify(other)}, 'r+')
-    const json = Buffer.from(JSON.stringify({ protocol: 4, memory: { path, name: 'murmur-1' } }))
+    const json = Buffer.from(JSON.stringify({ protocol: 5, memory: { path, name: 'murmur-1' } }))
     let isGreeted = false
     process.stdin.on('data', bytes => {
       if (isGreeted) return process.stdout.write(bytes)
