@@ -55,6 +55,16 @@ async function requireBackend(command: Command, signal: AbortSignal): Promise<vo
   await (await PythonWorker.start(signal)).close()
 }
 
+/** Starts the trainer's thread and its Python at once if PyTorch is likely to compute a command's steps. */
+async function startTrainerEarly(command: Command, signal: AbortSignal): Promise<AsyncDisposable | undefined> {
+  const { backend, base, stay, train } = command.opts()
+  const trains = train !== false && !(stay && !process.env[ROUND_VARIABLE])
+  if (!['join', 'start', 'train'].includes(command.name()) || !trains) return undefined
+  const { mayHaveGpu } = await import('../../compute/pytorch/choose-pytorch.ts')
+  if (backend !== 'pytorch' && !isWheel && !(backend === 'auto' && base && mayHaveGpu())) return undefined
+  return (await import('../../compute/trainer/trainer-thread.ts')).startEarlyThread(signal)
+}
+
 /** Returns the options that the user has set, on the command line or in the environment. */
 export function givenOptions(command: Command): Option[] {
   return command.options.filter(option => {
@@ -74,8 +84,11 @@ export function runner({ output, interrupt: listen, clock = systemClock }: Runne
       const command = received.at(-1) as Command
       const interrupt = listen()
       try {
+        // A command without a network has a log too, such as of the faster ways that PyTorch has rehearsed in vain.
+        if (process.env.DEBUG) (await import('../../network/libp2p/open-log.ts')).openLog()
         await requireBackend(command, interrupt.signal)
         await using resources = new AsyncDisposableStack()
+        resources.use(await startTrainerEarly(command, interrupt.signal))
         const context: CommandContext = {
           output,
           interrupt,

@@ -3,8 +3,8 @@ import { obtainableMemory } from '../../core/machine/free-memory.ts'
 import { addGpuProcess } from '../../core/machine/gpu-processes.ts'
 import type { TransformersModel } from '../models/frozen-model.ts'
 import { LOSS_SCALE } from '../replica/loss-scale.ts'
-import { type DeviceReport, gpuWarning } from './choose-pytorch.ts'
-import { PythonWorker } from './python-worker.ts'
+import { type DeviceReport, gpuWarning, takeWorker } from './choose-pytorch.ts'
+import type { PythonWorker } from './python-worker.ts'
 
 export interface LoadBaseInit {
   /** The adapter to add. Its parameters are A and B of each layer in turn. */
@@ -59,7 +59,7 @@ export async function loadBase(
     const message = 'transformers has no architecture for this model, which may be pruned: pass --backend cpu'
     throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
   }
-  const worker = await PythonWorker.start(signal)
+  const worker = await takeWorker(signal)
   try {
     const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }
     const fields = { ...model, ...init, memory, loss_scale: LOSS_SCALE }

@@ -13,7 +13,7 @@ import type { ModelFactory } from '../models/model-kind.ts'
 import { mixtureOf } from '../models/registry.ts'
 import { updateSettingsOf } from '../optim/update-settings.ts'
 import type { Protection } from '../privacy/private-graph.ts'
-import type { PytorchChoice } from '../pytorch/choose-pytorch.ts'
+import { dropEarlyWorker, type PytorchChoice } from '../pytorch/choose-pytorch.ts'
 import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
@@ -57,7 +57,10 @@ export async function buildTrainer(given: TrainerConfig | BriefConfig, init: Bui
   if (!config.division) requireDivisible(config.batch, config.own.compute.microBatches ?? 1)
   else requirePlainCompute(config.division, config.own.compute)
   const { signal, onTokenising, model } = init
+  await using resources = new AsyncDisposableStack()
+  resources.defer(dropEarlyWorker)
   const pytorch = await pytorchFor(config, init)
+  if (!pytorch) await dropEarlyWorker()
   const run = await openRun(config, { signal, onProgress: onTokenising, model })
   try {
     return await buildOn(run, config, init, pytorch)

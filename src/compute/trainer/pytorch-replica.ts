@@ -1,4 +1,5 @@
 import { conflictsOf, requireCombinable } from '../../core/combinations/conflicts.ts'
+import { discard } from '../../core/debug-log.ts'
 import { threadShare } from '../../core/machine/machine-share.ts'
 import type { ParameterLayout } from '../../core/model/layout.ts'
 import { abortable } from '../../core/time/deadline.ts'
@@ -13,7 +14,7 @@ import { needsPytorch } from '../models/outline.ts'
 import type { Stage } from '../models/stages.ts'
 import type { SequenceGraphs, SequenceLoad } from '../pipeline/adapted-stage.ts'
 import { privateGraph } from '../privacy/private-graph.ts'
-import { choosePytorch, type PytorchChoice } from '../pytorch/choose-pytorch.ts'
+import { choosePytorch, type PytorchChoice, startEarlyWorker } from '../pytorch/choose-pytorch.ts'
 import { type LoadBaseInit, loadBase } from '../pytorch/load-base.ts'
 import { pytorchGraph } from '../pytorch/pytorch-graph.ts'
 import { PytorchPasses } from '../pytorch/pytorch-passes.ts'
@@ -30,7 +31,7 @@ type Plan = TrainerDescription['memory']
 type PytorchInit = FallbackInit & { signal?: AbortSignal; evaluatesOnly?: boolean }
 
 /**
- * Decides whether PyTorch computes a run, and returns undefined if it does not.
+ * Decides whether PyTorch computes a run, and returns undefined if it does not. `dropEarlyWorker` must follow.
  * @throws MurmurError `USAGE` if PyTorch is chosen and cannot compute the run, or if another backend is asked for that
  * lacks the architecture
  */
@@ -49,9 +50,11 @@ export async function pytorchFor(
     own.compute.backend,
     { isBuiltIn: !base.outline, suits: conflictsOf(used).length === 0 },
     { signal, onWarning: warnerOf(onNotice) },
+    startEarlyWorker,
   )
   if (choice) requireCombinable(used)
   else if (base.outline) throw needsPytorch()
+  if (choice) startEarlyWorker(signal).catch(discard('starting Python early'))
   return choice
 }
 

@@ -1,17 +1,14 @@
-import { MurmurError } from '../../core/errors.ts'
-import { startThread, threadsShareMemory } from '../../core/threads/thread.ts'
-import { type CalledThread, type Remote, ThreadCalls } from '../../core/threads/thread-calls.ts'
-import { type Arena, createArena } from '../../core/vectors/arena.ts'
+import { threadsShareMemory } from '../../core/threads/thread.ts'
+import type { CalledThread, Remote, ThreadCalls } from '../../core/threads/thread-calls.ts'
+import type { Arena } from '../../core/vectors/arena.ts'
 import { copyVector } from '../../core/vectors/vector.ts'
 import { type BriefConfig, withOptimizerDefaults } from './brief-config.ts'
 import type { BuildTrainerInit } from './build-trainer.ts'
 import { SteadyParameters } from './steady-parameters.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
+import { trainerFailure as failure, takeTrainerThread } from './trainer-thread.ts'
 import type { MainCalls, OpenedTrainer, TrainerCalls } from './worker.ts'
-
-const failure = (message: string, cause?: unknown): MurmurError =>
-  new MurmurError({ code: 'TRAINER_FAILED', message, cause })
 
 /**
  * Starts a trainer in its own thread, or in this one in a page that is not isolated, whose threads cannot share memory.
@@ -23,14 +20,9 @@ export async function workerTrainer(given: TrainerConfig | BriefConfig, init: Bu
     const { buildTrainer } = await import('./build-trainer.ts')
     return await buildTrainer(config, init)
   }
-  const { signal, onTokenising, onNotice, arena = createArena() } = init
+  const { signal, onTokenising, onNotice } = init
   signal?.throwIfAborted()
-  const thread: CalledThread = startThread('trainer', import.meta.url, arena.memory)
-  const calls = new ThreadCalls<TrainerCalls>(thread, {
-    code: 'TRAINER_FAILED',
-    arena,
-    endError: ({ how, cause }) => failure(`The trainer's thread ${how}`, cause),
-  })
+  const { thread, calls, arena } = takeTrainerThread(init.arena)
   calls.serve<Partial<MainCalls>>({ onNotice: notice => onNotice?.(notice) })
   try {
     return proxyOf(thread, calls, arena, await calls.call('open', config, { signal, onTokenising }))

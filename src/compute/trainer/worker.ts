@@ -1,10 +1,12 @@
 import { freeBytes } from '../../core/bytes/raw-bytes.ts'
+import { debug } from '../../core/debug-log.ts'
 import type { ShardLink, StagePace } from '../../core/model/shard-host.ts'
 import { runThread } from '../../core/threads/thread.ts'
 import { type CallPort, ThreadCalls } from '../../core/threads/thread-calls.ts'
 import { handOver } from '../../core/threads/thread-values.ts'
 import { type Arena, createArena } from '../../core/vectors/arena.ts'
 import type { GradientReducer } from '../../core/vectors/parameters.ts'
+import { dropEarlyWorker, startEarlyWorker } from '../pytorch/choose-pytorch.ts'
 import { type BuildTrainerInit, buildTrainer } from './build-trainer.ts'
 import type { ExpertAccess, StepReport, Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
@@ -15,11 +17,14 @@ type Link = ShardLink<unknown, never>
 /** What the trainer's thread asks of the main one, which has the network. */
 export interface MainCalls extends Link, Pick<BuildTrainerInit, 'onNotice'> {
   reduce(gradient: Parameters<GradientReducer>[0], step: number): Promise<void>
+  logDiscarded(format: string, ...values: unknown[]): void
 }
 
 /** What the thread serves: the trainer's own methods, and these in place of members that cannot be sent. */
 export interface TrainerCalls extends Omit<Trainer, 'run'>, Link {
   open(config: TrainerConfig, init: BuildTrainerInit): Promise<OpenedTrainer>
+  startEarlyWorker: typeof startEarlyWorker
+  dropEarlyWorker: typeof dropEarlyWorker
   run(until: number, onStep: (report: StepReport) => void, signal: AbortSignal, reduces: boolean): Promise<void>
   pace(pace: StagePace): void
   readExpert: ExpertAccess['read']
@@ -34,7 +39,12 @@ runThread(async (port: CallPort, memory: Arena['memory']) => {
   const main = new ThreadCalls<MainCalls>(port, { code: 'TRAINER_FAILED', arena })
   // A backend may also fail long after `open`, when a listener would no longer hear of it.
   const onNotice: BuildTrainerInit['onNotice'] = notice => void main.call('onNotice', notice)
-  main.serve<Pick<TrainerCalls, 'open'>>({
+  // Only the main thread has the debug log.
+  const log: MainCalls['logDiscarded'] = (...line) => void main.call('logDiscarded', ...line)
+  debug.discarded = Object.assign(log, { enabled: true })
+  main.serve<Pick<TrainerCalls, 'open' | 'startEarlyWorker' | 'dropEarlyWorker'>>({
+    startEarlyWorker,
+    dropEarlyWorker,
     open: async (config, init) => serveTrainer(main, await buildTrainer(config, { ...init, arena, onNotice })),
   })
 })

@@ -1,12 +1,12 @@
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { Connection, PeerId as Libp2pPeerId, Stream } from '@libp2p/interface'
-import { logger } from '@libp2p/logger'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { discard, openDebugLog } from '../../core/debug-log.ts'
+import { discard } from '../../core/debug-log.ts'
 import { asError, MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/math/random.ts'
 import { systemClock } from '../../core/time/clock.ts'
+import { openLog } from './open-log.ts'
 import { abortable } from '../../core/time/deadline.ts'
 import { AdmissionGate } from '../admission.ts'
 import type { ByteStream } from '../byte-stream.ts'
@@ -75,7 +75,7 @@ export type { Libp2pTransportInit }
  * `start` throws `PORT_IN_USE`
  */
 export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<Transport> {
-  openDebugLog(logger)
+  openLog()
   const neighbours = atLeast('neighbours', init.neighbours ?? 8, 0)
   const intervalMs = atLeast('discoveryMs', init.discoveryMs ?? 5000, 50)
   const wanted = (init.listen ?? ['/ip4/0.0.0.0/tcp/0', '/ip6/::/tcp/0']).map(each => parseOwnAddress(each, 'listen'))

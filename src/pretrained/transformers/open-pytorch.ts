@@ -3,7 +3,7 @@ import type { AdapterChanges } from '../../compute/models/adapter-changes.ts'
 import { isSoftPrompt } from '../../compute/models/adapter-kinds.ts'
 import type { TransformersModel } from '../../compute/models/frozen-model.ts'
 import { AdapterSet } from '../../compute/pytorch/adapter-set.ts'
-import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
+import { choosePytorch, dropEarlyWorker, startEarlyWorker } from '../../compute/pytorch/choose-pytorch.ts'
 import { loadBase } from '../../compute/pytorch/load-base.ts'
 import { PytorchGenerator } from '../../compute/pytorch/pytorch-generator.ts'
 import { isErrorCode, usage } from '../../core/errors.ts'
@@ -31,7 +31,14 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
     weights === 'int8' && '--weights int8',
     isSplit(base.path) && 'a split GGUF file',
   ].filter(Boolean)
-  const choice = await choosePytorch(backend, { isBuiltIn: !base.outlined, suits: !unsupported }, init)
+  await using resources = new AsyncDisposableStack()
+  resources.defer(dropEarlyWorker)
+  const choice = await choosePytorch(
+    backend,
+    { isBuiltIn: !base.outlined, suits: !unsupported },
+    init,
+    startEarlyWorker,
+  )
   if (!choice) return undefined
   if (unsupported) throw usage(`The PyTorch backend does not support ${unsupported}`)
   requireContext(context, model.model.context)

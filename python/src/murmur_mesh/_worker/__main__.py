@@ -69,6 +69,11 @@ class Worker:
                 device = find_device()
                 found = {"device": device.name, "accelerated": device.kind != "cpu", "freeBytes": device.free_bytes}
                 return {**found, "problem": problem}
+            case "import":
+                from .loading import import_ahead
+
+                import_ahead()
+                return {}
             case "outline":
                 from .architecture import outline
 

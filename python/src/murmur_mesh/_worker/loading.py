@@ -1,8 +1,10 @@
 """Loads a base from the byte ranges that murmur names. transformers gets no path, so it can open no other file."""
 
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from importlib.util import find_spec
 from math import prod
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -30,6 +32,8 @@ DTYPES = {
     "U8": torch.uint8,
     "BOOL": torch.bool,
 }
+
+READ_BYTES = 2**23
 
 PROCESS_BYTES = 600e6
 """Of Python with its libraries, about."""
@@ -70,7 +74,24 @@ class StoredTensor:
         return torch.from_numpy(gguf.dequantize(rows, kind))
 
     def _bytes(self, count: int) -> Any:
-        return np.fromfile(self.path, np.uint8, count, offset=self.offset)
+        """Reads pieces side by side, since one thread fills fresh memory far more slowly than a GPU takes it."""
+        values = np.empty(count, np.uint8)
+
+        def read(start: int) -> None:
+            with Path(self.path).open("rb") as file:
+                file.seek(self.offset + start)
+                piece = values[start : start + READ_BYTES]
+                if file.readinto(piece.data) < len(piece):
+                    raise Refusal("CHECKPOINT_INVALID", f"{self.path} ends within a tensor")
+
+        with ThreadPoolExecutor(torch.get_num_threads()) as threads:
+            list(threads.map(read, range(0, count, READ_BYTES)))
+        return values
+
+
+def import_ahead() -> None:
+    """Imports what loading needs. transformers puts that off until a model is built."""
+    skeleton({"model_type": "llama", "num_hidden_layers": 1})
 
 
 def load(
