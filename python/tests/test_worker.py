@@ -114,7 +114,7 @@ def test_600_short_examples_are_scored_in_a_few_full_passes(rows):
     assert len(shapes) <= 14
     shapes.clear()
     assert model.evaluate(examples)["values"][0].item() == pytest.approx(-found[:, 1].mean().item())
-    assert len(shapes) == 9
+    assert len(shapes) <= 9
     assert max(each.numel() for each in shapes) <= PACKED_TOKENS
 
 

@@ -2,9 +2,9 @@
 
     python experiments/pytorch/gpu/card.py [doctor feature:stages lora:8b:100:long:plain ...]
 
-A case is a function below, followed by its arguments. Without any, all of `CASES` run. Bases have random weights. MURMUR may name the command, WORK a
-folder for bases, runs and logs, and TOKENIZER a copy of SmolLM2's tokenizer. With TINY=1, the cases run on a CPU with
-a tiny base.
+A case is a function below, followed by its arguments. Without any, all of `CASES` run. Bases have random weights.
+MURMUR may name the command, WORK a folder for bases, runs and logs, and TOKENIZER a copy of SmolLM2's tokenizer. With
+TINY=1, the cases run on a CPU with a tiny base.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Runs the murmur command and the scripts of this folder as processes, whose output goes to WORK/logs with the figures."""
+"""Runs the murmur command and the scripts of this folder as processes. Logs and figures go to WORK/logs."""
 
 import json
 import os

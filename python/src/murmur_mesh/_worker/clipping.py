@@ -22,7 +22,7 @@ class RowClipping:
         """None until it has been rehearsed."""
 
     def works(self) -> bool:
-        """Whether each row gets the gradient of a pass of its own. It does not if a layer takes tokens out of their rows."""
+        """Whether each row gets the gradient of a pass of its own, as it does unless a layer regroups the tokens."""
         if self.is_proven is None:
             try:
                 difference = self._difference(self._passes.drawn(PROBE_SIZES))

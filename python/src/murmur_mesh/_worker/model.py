@@ -128,7 +128,7 @@ class AdaptedModel:
         return reply | {"values": torch.cat([means, reply["values"][:, 2]]) if best else means}
 
     def review(self, requests: list[Json], symbols: int) -> Json:
-        """For a request's `tokens` from `first` on: the most probable one, its own log-probability, the former's lead."""
+        """For each request's `tokens` from `first` on: the best token, the given one's log-probability, the margin."""
 
         def measure(logits: torch.Tensor, targets: torch.Tensor) -> list[torch.Tensor]:
             top, best = logits[:, :symbols].topk(2)

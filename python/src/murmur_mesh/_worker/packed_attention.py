@@ -73,7 +73,7 @@ class PackedAttention:
 def unpacked() -> Iterator[dict[str, Tensor]]:
     """Surrounds a padded pass, in which transformers must not look for packed rows.
 
-    It would wait for the device to find out. During a recording it cannot, and builds a mask that FlashAttention refuses.
+    It would wait for the device to find out. In a capture it cannot, and builds a mask, which FlashAttention refuses.
     """
     usual = masking_utils.find_packed_sequence_indices
     masking_utils.find_packed_sequence_indices = lambda position_ids: None

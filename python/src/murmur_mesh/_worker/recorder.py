@@ -33,7 +33,7 @@ class Recorder:
         torch.cuda.empty_cache()
         with _spare_generators():
             graphs[index].capture_begin(self._pool, capture_error_mode="thread_local")
-            # A model that reads a value from the device cannot be replayed. This makes it fail before CUDA's state does.
+            # A model that reads a value from the device cannot be replayed. This makes it fail before CUDA does.
             torch.cuda.set_sync_debug_mode("error")
             try:
                 compute()

@@ -15,7 +15,7 @@ from .recorder import Recorder
 from .rehearsal import TOLERANCES, centred, log_failure, relative_difference
 
 LEAST_CAPACITY = 256
-"""The tokens of the smallest cache. Attention reads all of a static cache, so a growing sequence moves to larger ones."""
+"""The tokens of the smallest cache. Attention reads all of a static cache, so a sequence moves as it grows."""
 
 PROBE = [1, 2, 3], [4, 5]
 """The prompt and the following tokens on which a graph is rehearsed."""
