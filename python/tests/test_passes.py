@@ -1,8 +1,10 @@
 """How the backend's worker computes a step: packed, in buckets, with few logits at a time, replayed and compiled."""
 
+import logging
 import random
+from collections import Counter
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 
 import peft
 import pytest
@@ -10,7 +12,7 @@ import torch
 from test_worker import CONFIGS, FAMILIES, HEADS, SIZES
 from torch.nn.utils.rnn import pad_sequence
 
-from murmur_mesh._worker import logits, packed_attention, rehearsal, replay, tuning
+from murmur_mesh._worker import logits, packed_attention, rehearsal, replay, static_steps, tuning
 from murmur_mesh._worker.architecture import linear_layers, skeleton
 from murmur_mesh._worker.batch_layout import PACKED_TOKENS, Pass, micro_batches
 from murmur_mesh._worker.device import CPU, Plan
@@ -86,6 +88,8 @@ class Recorder:
         self.now, self.recorded, self.replayed, self.compiled = 0.0, 0, 0, 0
         self.spoil = lambda: None
         monkeypatch.setattr(replay, "Recorder", lambda: self)
+        monkeypatch.setattr(static_steps, "Recorder", lambda: self)
+        monkeypatch.setattr(static_steps, "perf_counter", self.perf_counter)
         monkeypatch.setattr(torch, "compile", self.compile)
         for module in rehearsal, tuning:
             monkeypatch.setattr(module, "time", self)
@@ -162,6 +166,19 @@ def test_a_model_that_ignores_the_positions_is_not_packed():
     assert model.passes.attention is None
 
 
+@pytest.mark.parametrize("device", [CPU, BUCKETS], ids=["exact", "buckets"])
+def test_packing_ends_when_a_row_is_so_long_that_a_token_s_place_in_it_matters(card, caplog, device):
+    """Beyond the first 100 places of a row, this model computes something else. No single example is that long."""
+    caplog.set_level(logging.INFO, "murmur_mesh")
+    model = adapted(device=device)
+    model.base.model.layers[0].mlp.register_forward_hook(lambda _, __, y: torch.cat([y[:, :100], -y[:, 100:]], 1))
+    model.gradients(drawn(20, 30))
+    assert model.tuning.way == "packed"
+    assert_as_peft(model.gradients(EXAMPLES))
+    assert model.tuning.way == "eager"
+    assert "at the end of a row of 256 tokens" in caplog.text
+
+
 @pytest.mark.parametrize(("kind", "is_fused"), [("llama", True), ("olmo2", True), ("gemma3_text", False)])
 def test_only_plain_norms_are_fused(kind, is_fused):
     assert isinstance(adapted(kind).base.model.norm, FusedNorm) == is_fused
@@ -195,6 +212,27 @@ def test_a_replay_serves_other_examples_of_its_bucket(card):
     assert (card.replayed, card.recorded) == (before + 1, 1)
 
 
+def test_a_longer_graph_spares_a_recording_unless_a_shorter_one_would_pay(card, monkeypatch):
+    monkeypatch.setattr(rehearsal, "HOST_LIMITS", 1)
+    model, expected, short = card.watch(adapted(device=BUCKETS)), adapted(), drawn(20, 30, 10, 40)
+    steps(model, 2, 100)
+    before = card.replayed
+    for _ in range(5):
+        found = model.gradients(short, steps_left=20)["values"]
+    torch.testing.assert_close(found, expected.gradients(short)["values"])
+    assert (card.replayed, card.recorded) == (before + 5, 1)
+    model.gradients(short, steps_left=1000)
+    assert card.recorded == 2
+
+
+def test_no_further_bucket_is_recorded_once_a_replay_has_shown_that_it_saves_little(card, monkeypatch):
+    monkeypatch.setattr(rehearsal, "HOST_LIMITS", 1)
+    model, card.seconds["replayed"] = card.watch(adapted(device=BUCKETS)), 0.9
+    for examples in [drawn(80, 80, 80, 80)] * 2 + [drawn(90, 90, 90, 90)] * 8:
+        model.gradients(examples, steps_left=40)
+    assert card.recorded == 1
+
+
 @pytest.mark.parametrize(("seconds", "way"), [(1.0, "packed, replayed"), (1.3, "replayed")])
 def test_a_gpu_packs_only_if_that_is_faster(card, seconds, way):
     card.seconds["packed"] = seconds
@@ -207,13 +245,65 @@ def test_a_short_run_rehearses_nothing(card):
 
 
 @pytest.mark.parametrize("fault", ["slower", "gradient", "loss", "error"])
-def test_a_replay_that_fails_its_rehearsal_is_never_used(card, fault):
+def test_a_replay_that_fails_its_rehearsal_is_logged_and_never_used(card, caplog, fault):
+    caplog.set_level(logging.INFO, "murmur_mesh")
     model = card.watch(adapted(device=BUCKETS))
     card.seconds["replayed"] = 1.1 if fault == "slower" else 0.5
     faults = {"gradient": lambda: model.adapter.pass_gradient.mul_(1.01), "loss": lambda: model.passes.loss.mul_(1.01)}
     card.spoil = (faults | {"slower": card.spoil, "error": lambda: 1 / 0})[fault]
     assert steps(model, 5, 100)["way"] == "packed"
     assert card.recorded == 1
+    [line] = caplog.messages
+    assert line.startswith(f"the replayed pass: {'ZeroDivisionError at test_' if fault == 'error' else 'the loss'}")
+
+
+def test_a_way_that_cannot_be_recorded_leaves_the_usual_way_its_replays(card, monkeypatch):
+    monkeypatch.setattr(rehearsal, "HOST_LIMITS", 1)
+    model = card.watch(adapted(device=BUCKETS))
+    card.spoil = lambda: 1 / ("compiled" not in model.tuning.way)
+    assert not model.tuning.rehearse_compiled(EXAMPLES).passes
+    assert steps(model, 3, 100)["way"] == "packed, replayed"
+
+
+def test_a_recorded_padded_pass_has_no_mask(card, monkeypatch):
+    masks, attend = [], torch.nn.functional.scaled_dot_product_attention
+    monkeypatch.setattr(torch.cuda, "is_current_stream_capturing", lambda: True)
+    monkeypatch.setattr(
+        torch.nn.functional,
+        "scaled_dot_product_attention",
+        lambda *states, **options: masks.append(options["attn_mask"]) or attend(*states, **options),
+    )
+    assert_as_peft(adapted(device=BUCKETS, packs=False).gradients(EXAMPLES))
+    assert masks == [None, None]
+
+
+def test_one_compilation_serves_every_length_and_nothing_compiles_later(monkeypatch):
+    counts, compile_ = Counter(), torch.compile
+
+    def varlen(query, key, value, bounds, _, longest, __, scale, **___):
+        example = torch.bucketize(torch.arange(len(query)), bounds, right=True)
+        mask = (example[:, None] == example).tril() & (torch.tensor(longest) > 0)
+        states = (each.transpose(0, 1) for each in (query, key, value))
+        return torch.nn.functional.scaled_dot_product_attention(*states, mask, scale=scale).transpose(0, 1)
+
+    def backend(graph, _):
+        counts["compiled"] += 1
+        return lambda *inputs: counts.update(["ran"]) or graph(*inputs)
+
+    torch.compiler.reset()
+    monkeypatch.setattr(replay, "Recorder", object)
+    monkeypatch.setattr(packed_attention, "varlen_attn", varlen)
+    monkeypatch.setattr(torch, "compile", partial(compile_, backend=backend))
+    model = adapted(device=replace(BUCKETS, fuses_attention=True))
+    assert model.passes.attention.kernel == "varlen"
+    model.tuning._blocks.are_compiled = True
+    for examples in drawn(9, 9), drawn(30, 30, 30), EXAMPLES:
+        reply = model.gradients(examples)
+    assert_as_peft(reply)
+    assert counts == {"compiled": 1, "ran": 3}
+    model.passes.packs = False  # Padded rows do not fit that code.
+    assert_as_peft(model.gradients(EXAMPLES))
+    assert counts == {"compiled": 1, "ran": 3}
 
 
 def test_graphs_give_way_before_the_micro_batch_shrinks(card):
@@ -234,6 +324,53 @@ def test_a_long_run_is_compiled_if_that_is_the_same_and_faster(card, monkeypatch
         factor = {"wrong": lambda: 1.5, "error": lambda: 1 / 0}[fault]
         monkeypatch.setattr(torch, "compile", lambda own, **_: lambda x, **others: own(x * factor(), **others))
     assert steps(model, tuning.TIMED_STEPS + 3, 10_000)["way"] == f"packed, {way}"
+
+
+@pytest.mark.parametrize("kind", ["llama", "gpt2", "mamba2", "opt", "qwen2_moe"])
+def test_a_gpu_clips_the_examples_of_a_pass_at_once_if_its_layers_keep_them_in_rows(card, kind):
+    model, passes = adapted(kind, BUCKETS), []
+    examples = [*drawn(5, 7), *(each | {"record": 0} for each in drawn(4, 6)), *EXAMPLES[1:3]]
+    norms = sorted(adapted(kind).gradients([each])["values"][:-1].norm() for each in EXAMPLES[1:3])
+    clip = float(sum(norms) / 2)  # Only some examples exceed it.
+    torch.testing.assert_close(
+        model.gradients(examples, clip)["values"], adapted(kind).gradients(examples, clip)["values"], rtol=1e-3, atol=1e-4
+    )
+    model.base.register_forward_pre_hook(lambda *_: passes.append(1))
+    model.gradients(examples, clip)
+    assert len(passes) == (5 if kind in ("opt", "qwen2_moe") else 2)
+
+
+def test_examples_whose_gradients_depend_on_each_other_are_clipped_in_passes_of_their_own(card):
+    model = adapted(device=BUCKETS)
+    model.base.model.layers[0].mlp.register_forward_hook(lambda _, __, output: output + output.mean(0))
+    assert not model.row_clipping.works()
+
+
+def generated(model, rows, first):
+    return torch.cat([model.next_logits(row[:n], len(rows))["values"] for n in range(first, 20) for row in rows])
+
+
+@pytest.mark.parametrize(("kind", "graphs"), [("llama", 4), ("gpt2", 4), ("mistral", 0), ("mamba2", 0)])
+def test_sequences_that_take_turns_and_outgrow_their_static_caches_get_the_usual_logits(card, monkeypatch, kind, graphs):
+    monkeypatch.setattr(static_steps, "LEAST_CAPACITY", 16)
+    model, rows = adapted(kind, BUCKETS), [each["tokens"] for each in drawn(20, 20)]
+    model.base.register_forward_pre_hook(lambda *_: setattr(card, "now", card.now + 1))
+    for _ in range(2):
+        torch.testing.assert_close(generated(model, rows, 12), generated(adapted(kind), rows, 12), rtol=1e-4, atol=1e-4)
+    assert card.recorded == graphs
+    # Of a sequence's 8 tokens, the first and the one that outgrows 16 are no replays. A rehearsal has 2.
+    assert card.replayed == (graphs and 2 * 2 * 6 + 2 * graphs)
+
+
+@pytest.mark.parametrize("fault", ["slower", "wrong", "error"])
+def test_a_static_step_that_fails_its_rehearsal_is_never_used(card, monkeypatch, fault):
+    model, rows = card.watch(adapted(device=BUCKETS)), [EXAMPLES[1]["tokens"]]
+    card.seconds["replayed"] = 1.1 if fault == "slower" else 0.5
+    card.spoil = lambda: 1 / (fault != "error")
+    if fault == "wrong":
+        monkeypatch.setattr(static_steps.StaticLayer, "get_seq_length", lambda _: 0)
+    torch.testing.assert_close(generated(model, rows, 12), generated(adapted(), rows, 12))
+    assert (card.recorded, card.replayed) == (1, 0 if fault == "error" else 2)
 
 
 SGD = {"kind": "sgd", "rate": 1, "momentum": 0, "nesterov": False, "weightDecay": 0.5}

@@ -12,6 +12,7 @@ import torch
 from test_step_rules import RULES
 from torch.utils._python_dispatch import TorchDispatchMode
 
+from murmur_mesh._tensors.pooling import Pooling
 from murmur_mesh._worker.__main__ import Worker
 from murmur_mesh._worker.adapter import Adapter
 from murmur_mesh._worker.architecture import linear_layers, skeleton
@@ -271,6 +272,23 @@ class Operations(TorchDispatchMode):
     def __torch_dispatch__(self, operation, _, args=(), kwargs=None):
         self.count += not operation.is_view
         return operation(*args, **kwargs or {})
+
+
+def test_pooling_takes_fewer_operations_than_tensors_and_gives_each_the_gain_of_its_age():
+    def pooled(device):
+        torch.manual_seed(0)
+        weights = [torch.zeros(shape).to(device).requires_grad_() for shape in [(2, 3), (3, 2), ()] * 20]
+        optimizer = torch.optim.AdamW(weights, fused=True)
+        for count in 7, len(weights):
+            for each in weights[:count]:
+                each.grad = torch.randn(each.shape).to(device)
+            optimizer.step()
+        with Operations() as operations:
+            Pooling(set(weights)).after_update(optimizer, 2, 4, 1, torch.zeros(()).to(device))
+        assert operations.count < len(weights)
+        return [optimizer.state[each]["exp_avg_sq"].cpu() for each in weights]
+
+    torch.testing.assert_close(pooled("emu"), pooled("cpu"), rtol=1e-4, atol=0)
 
 
 def test_a_packed_pass_has_the_gradient_of_the_whole_model_and_about_its_operations():

@@ -1,55 +1,83 @@
 import test from 'ava'
 import { byteTokenizer } from '../../../../src/compute/data/tokenizers/byte-tokenizer.ts'
-import { generateAnswers, generatesExactly } from '../../../../src/compute/generate/generated-answers.ts'
+import { generateAnswers } from '../../../../src/compute/generate/generated-answers.ts'
 import { scoreExamples } from '../../../../src/compute/generate/score-examples.ts'
-import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
+import type { ReviewRequest, TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 
-/** The score on the answer "yes" of a model that says this; a dot ends an answer. */
-async function scoreOf(said: string, tokenizer = byteTokenizer) {
-  const tokens = [...Buffer.from(said)]
+const { signal } = new AbortController()
+
+/** A model that answers the prompt "?" with these tokens, whatever it has been given of them. */
+function saying(said: readonly number[], isBatched = false) {
+  const calls: number[] = []
+  const review = ({ tokens, first }: ReviewRequest) =>
+    tokens.slice(first).map((_, i) => {
+      const isOwn = tokens.slice(1, first + i).every((token, at) => token === said[at])
+      return { best: (isOwn && said[first + i - 1]) || 0, logProbability: -i }
+    })
+  const reviewBatch = async (requests: ReviewRequest[]) => {
+    if (requests.length > 0) calls.push(requests.length)
+    return requests.map(review)
+  }
   const generator = {
     context: 100,
-    review: async () => [0, 1, 2, 3].map(i => ({ best: tokens[i] ?? 0, logProbability: -i })),
-    async *generate() {
-      for (const token of tokens.slice(0, -1)) yield { token }
-    },
+    review: async (tokens: number[], first: number) => (await reviewBatch([{ tokens, first }]))[0],
+    ...(isBatched && { reviewBatch }),
   } as unknown as TokenGenerator
-  const set = {
-    sizes: [5],
-    at: () => ({ tokens: [...Buffer.from('?yes.')], trained: [false, true, true, true, true] }),
-  }
-  return await scoreExamples({ generator, tokenizer, ends: [46] }, set, new AbortController().signal)
+  return { generator, calls }
+}
+
+function examplesOf(answer: string, count = 1) {
+  const tokens = [...Buffer.from(`?${answer}.`)]
+  return { sizes: new Array(count).fill(tokens.length), at: () => ({ tokens, trained: tokens.map((_, i) => i > 0) }) }
+}
+
+/** The score on an answer of a model that says this; a dot ends an answer. */
+async function scoreOf(said: string, tokenizer = byteTokenizer, answer = 'yes') {
+  const { generator, calls } = saying([...Buffer.from(said)])
+  return { ...(await scoreExamples({ generator, tokenizer, ends: [46] }, examplesOf(answer), signal)), calls }
 }
 
 test('an answer is exact if its text is, but for white space around it', async t => {
   for (const said of ['yes.', ' yes.', 'yes\n.']) t.is((await scoreOf(said)).metrics.exactMatch, 1, said)
   for (const said of ['no.', 'ye.', 'yes sir.', 'Yes.', '.']) t.is((await scoreOf(said)).metrics.exactMatch, 0, said)
-  t.like(await scoreOf('Yes.'), { loss: 1.5, tokens: 4, metrics: { accuracy: 0.75 } })
+  t.like(await scoreOf('yeS.'), { loss: 1.5, tokens: 4, metrics: { accuracy: 0.5 } })
 })
 
 test('checking for an exact match stops at the first token that rules it out', async t => {
   const checked = async (said: string, answer: string) => {
-    let read = 0
-    const generator = {
-      context: 100,
-      async *generate() {
-        for (const token of Buffer.from(said)) {
-          read++
-          yield { token }
-        }
-      },
-    } as unknown as TokenGenerator
-    const model = { generator, tokenizer: byteTokenizer, ends: [46] }
-    const wanted = { prompt: [63], answer: [...Buffer.from(`${answer}.`)] }
-    return [await generatesExactly(model, wanted, new AbortController().signal), read]
+    const { metrics, calls } = await scoreOf(said, byteTokenizer, answer)
+    return [metrics.exactMatch, calls.length]
   }
   const breaks = '\n'.repeat(30)
-  t.deepEqual(await checked(' yet again', 'yes'), [false, 4])
-  t.deepEqual(await checked(breaks, 'yes'), [false, 4])
-  t.deepEqual(await checked(` y${breaks}`, 'yes'), [false, 3])
-  t.deepEqual(await checked(` yes${breaks}`, 'yes'), [false, 7])
-  t.deepEqual(await checked(' ye', 'yes'), [false, 3])
-  t.deepEqual(await checked('\n\n😀     a\n', '😀     a'), [true, 13])
+  t.deepEqual(await checked(' yet again', 'yes'), [0, 2])
+  t.deepEqual(await checked(breaks, 'yes'), [0, 4])
+  t.deepEqual(await checked(` y${breaks}`, 'yes'), [0, 2])
+  t.deepEqual(await checked(` yes${breaks}`, 'yes'), [0, 5])
+  t.deepEqual(await checked(' ye.', 'yes'), [0, 2])
+  t.deepEqual(await checked(' a long answer takes no pass for each token.', 'a long answer takes no pass for each token'), [1, 2])
+  t.like(await checked('\n\n😀     a\n.', '😀     a'), [1])
+})
+
+test('a generator with batches reviews 600 examples and their doubtful answers in two calls', async t => {
+  const [single, batched] = [false, true].map(isBatched => saying([...Buffer.from(' yes.')], isBatched))
+  const score = ({ generator }: ReturnType<typeof saying>) =>
+    scoreExamples({ generator, tokenizer: byteTokenizer, ends: [46] }, examplesOf('yes', 600), signal)
+  t.deepEqual(await score(batched!), await score(single!))
+  t.deepEqual(batched!.calls, [600, 600])
+})
+
+test("a GPU's answers are generated by its budget of tokens", async t => {
+  const sizes: number[] = []
+  const greedy: TokenGenerator['greedy'] = async ({ requests }) => {
+    sizes.push(requests.length)
+    return requests.map(() => [...Buffer.from('yes')])
+  }
+  const generator = { ...saying([], true).generator, greedy, greedyTokens: 3000 }
+  const model = { generator, tokenizer: byteTokenizer, ends: [46] }
+  const samples = Array.from({ length: 50 }, (_, i) => i)
+  const { answers } = await scoreExamples(model, examplesOf('yes', 60), signal, { samples, sequences: 4 })
+  t.deepEqual(sizes, [30, 20])
+  t.like(answers[49], { text: 'yes', chrF: 100 })
 })
 
 test('bits per byte do not depend on how the end token is spelled', async t => {

@@ -5,6 +5,7 @@ import { checkAfterTraining } from '../../../../src/cli/sessions/final-check.ts'
 import type { CommandContext } from '../../../../src/cli/terminal/context.ts'
 import { silentTask } from '../../../../src/cli/terminal/task-view.ts'
 import { PythonWorker } from '../../../../src/compute/pytorch/python-worker.ts'
+import { debug } from '../../../../src/core/debug-log.ts'
 import { hashFile } from '../../../../src/core/files/hash-file.ts'
 import { threadShare } from '../../../../src/core/machine/machine-share.ts'
 import { processorTime } from '../../../../src/core/machine/processor-time.ts'
@@ -159,6 +160,30 @@ test('the rehearsal has the length of the longest example', async t => {
     [longest + 1],
   )
   t.true(asked.includes('"float16":true'))
+})
+
+test('the Python that has looked for a GPU goes on to import, and then loads the base', async t => {
+  const base = await tinyModelFolder(t)
+  const commands = [() => train('--base', base), () => murmurInProcess('generate', base, '--tokens', '1').ended]
+  for (const command of commands) {
+    const error = { code: 'USAGE', message: 'enough' }
+    scriptPython({ probe: { device: 'a GPU', accelerated: true }, import: {}, load: { error } })
+    await t.throwsAsync(command(), { message: /enough/ })
+    const asked = readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1').matchAll(/"task":"(\w+)"/g)
+    t.deepEqual(
+      Array.from(asked, ([, task]) => task),
+      ['hello', 'probe', 'import', 'load'],
+    )
+  }
+})
+
+test("the debug log gets what Python has told the trainer's thread about its rehearsals", async t => {
+  const lines: unknown[] = []
+  debug.discarded = Object.assign((...line: unknown[]) => void lines.push(line.at(-1)), { enabled: true })
+  t.teardown(() => void delete debug.discarded)
+  scriptPython({ load: { discarded: ['the packed pass: slower'], error: { code: 'USAGE', message: 'enough' } } })
+  await t.throwsAsync(train('--base', await tinyModelFolder(t), '--backend', 'pytorch'), { message: /enough/ })
+  t.true(lines.includes('the packed pass: slower'))
 })
 
 test('the closing check for personal details uses the backend that trained', async t => {

@@ -41,3 +41,16 @@ test('each text begins with the newest parameters, and texts that begin together
   isOver = true
   t.is(await token(), 3) // when training has ended, with its last ones
 })
+
+test('a batch is decoded by the generator itself, within its budget', async t => {
+  const generator = {
+    greedyTokens: 7,
+    forget() {},
+    async greedy(this: TokenGenerator) {
+      return [[this.greedyTokens!]]
+    },
+  } as unknown as TokenGenerator
+  const newest = new NewestParameters({ generator, read: async () => {} })
+  t.deepEqual(await newest.greedy!({ requests: [], ends: [] }, new AbortController().signal), [[7]])
+  t.is(newest.greedyTokens, 7)
+})
