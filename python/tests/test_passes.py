@@ -333,7 +333,10 @@ def test_a_gpu_clips_the_examples_of_a_pass_at_once_if_its_layers_keep_them_in_r
     norms = sorted(adapted(kind).gradients([each])["values"][:-1].norm() for each in EXAMPLES[1:3])
     clip = float(sum(norms) / 2)  # Only some examples exceed it.
     torch.testing.assert_close(
-        model.gradients(examples, clip)["values"], adapted(kind).gradients(examples, clip)["values"], rtol=1e-3, atol=1e-4
+        model.gradients(examples, clip)["values"],
+        adapted(kind).gradients(examples, clip)["values"],
+        rtol=1e-3,
+        atol=1e-4,
     )
     model.base.register_forward_pre_hook(lambda *_: passes.append(1))
     model.gradients(examples, clip)
@@ -350,8 +353,10 @@ def generated(model, rows, first):
     return torch.cat([model.next_logits(row[:n], len(rows))["values"] for n in range(first, 20) for row in rows])
 
 
-@pytest.mark.parametrize(("kind", "graphs"), [("llama", 4), ("gpt2", 4), ("mistral", 0), ("mamba2", 0)])
-def test_sequences_that_take_turns_and_outgrow_their_static_caches_get_the_usual_logits(card, monkeypatch, kind, graphs):
+@pytest.mark.parametrize(("kind", "graphs"), [("granite", 4), ("gpt_neox", 4), ("mistral", 0), ("mamba2", 0)])
+def test_sequences_that_take_turns_and_outgrow_their_static_caches_get_the_usual_logits(
+    card, monkeypatch, kind, graphs
+):
     monkeypatch.setattr(static_steps, "LEAST_CAPACITY", 16)
     model, rows = adapted(kind, BUCKETS), [each["tokens"] for each in drawn(20, 20)]
     model.base.register_forward_pre_hook(lambda *_: setattr(card, "now", card.now + 1))
@@ -364,12 +369,12 @@ def test_sequences_that_take_turns_and_outgrow_their_static_caches_get_the_usual
 
 @pytest.mark.parametrize("fault", ["slower", "wrong", "error"])
 def test_a_static_step_that_fails_its_rehearsal_is_never_used(card, monkeypatch, fault):
-    model, rows = card.watch(adapted(device=BUCKETS)), [EXAMPLES[1]["tokens"]]
+    model, rows = card.watch(adapted("gpt_neox", BUCKETS)), [EXAMPLES[1]["tokens"]]
     card.seconds["replayed"] = 1.1 if fault == "slower" else 0.5
     card.spoil = lambda: 1 / (fault != "error")
     if fault == "wrong":
         monkeypatch.setattr(static_steps.StaticLayer, "get_seq_length", lambda _: 0)
-    torch.testing.assert_close(generated(model, rows, 12), generated(adapted(), rows, 12))
+    torch.testing.assert_close(generated(model, rows, 12), generated(adapted("gpt_neox"), rows, 12))
     assert (card.recorded, card.replayed) == (1, 0 if fault == "error" else 2)
 
 

@@ -50,6 +50,7 @@ class RowClipping:
         differences = []
         for example, row in zip(examples, self._passes.row_gradients(examples), strict=True):
             [own] = self._passes.of([example], 1)
+            self._passes.weight.fill_(1)
             self._passes.train(own.upload(self._plan.device.kind))
             differences.append(relative_difference(row, self._adapter.pass_gradient))
         # Unlike Python's, torch's maximum is NaN if any value is.
