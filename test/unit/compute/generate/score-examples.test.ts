@@ -54,7 +54,10 @@ test('checking for an exact match stops at the first token that rules it out', a
   t.deepEqual(await checked(` y${breaks}`, 'yes'), [0, 2])
   t.deepEqual(await checked(` yes${breaks}`, 'yes'), [0, 4])
   t.deepEqual(await checked(' ye.', 'yes'), [0, 2])
-  t.deepEqual(await checked(' a long answer takes no pass for each token.', 'a long answer takes no pass for each token'), [1, 2])
+  t.deepEqual(
+    await checked(' a long answer takes no pass for each token.', 'a long answer takes no pass for each token'),
+    [1, 2],
+  )
   t.like(await checked('\n\n😀     a\n.', '😀     a'), [1])
 })
 
