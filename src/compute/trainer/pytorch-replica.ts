@@ -27,6 +27,9 @@ import type { Replica } from '../replica/replica.ts'
 import type { TrainerDescription } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
+// A browser's trainer replaces this module, and so loads nothing of Python's.
+export { dropEarlyWorker, startEarlyWorker } from '../pytorch/choose-pytorch.ts'
+
 type Plan = TrainerDescription['memory']
 type PytorchInit = FallbackInit & { signal?: AbortSignal; evaluatesOnly?: boolean }
 

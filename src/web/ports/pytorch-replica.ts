@@ -8,3 +8,7 @@ export async function pytorchFor(): Promise<undefined> {
 export async function pytorchReplica(): Promise<never> {
   throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: 'A browser cannot compute with PyTorch' })
 }
+
+export const startEarlyWorker = pytorchReplica
+
+export async function dropEarlyWorker(): Promise<void> {}

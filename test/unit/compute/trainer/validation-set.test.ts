@@ -34,6 +34,21 @@ test('the curve and the report share the measurements of one model', async t => 
   }
 })
 
+test("a GPU gets the report's examples in large batches, however small a validation is", async t => {
+  const sizes: number[] = []
+  const replica = {
+    scoredTogether: 8,
+    async evaluate(batch: Batch) {
+      sizes.push(batch.sizes!.length)
+      return { loss: 1, metrics: { accuracy: 1 }, best: trainedTokens(batch) }
+    },
+  }
+  const answers = Array.from({ length: 12 }, () => exampleBatch([example(1)]))
+  const set = new ValidationSet({ validation: answers.slice(0, 2), answers, replica, clock: { turn() {} } } as never, 4)
+  t.like(await set.evaluate({ answers: 100 }), { count: 12, metrics: { exactMatch: 1 } })
+  t.deepEqual(sizes, [2, 8, 4])
+})
+
 test('other spellings and wholesale renaming are found, but mistakes and chatting are not', t => {
   const words = ['', 'billing', 'lost_card', 'travel', 'Billing', 'lost card', 'shipping', 'trips']
   const labels = [1, 2, 3].flatMap(label => [label, label, label, label])
