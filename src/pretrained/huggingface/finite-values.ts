@@ -30,6 +30,15 @@ function carries(words: Int32Array, exponents: number): number {
   const mask = exponents | 0
   const ones = mask & ~(mask << 1)
   let found = 0
-  for (let i = 0; i < words.length; i++) found |= (words[i]! & mask) + ones
+  const length = words.length | 0
+  let i = 0
+  // The plain loop took as long as hashing the base, which delays a run's first step.
+  for (; i + 4 <= length; i += 4)
+    found |=
+      ((words[i]! & mask) + ones) |
+      ((words[i + 1]! & mask) + ones) |
+      ((words[i + 2]! & mask) + ones) |
+      ((words[i + 3]! & mask) + ones)
+  for (; i < length; i++) found |= (words[i]! & mask) + ones
   return found
 }
