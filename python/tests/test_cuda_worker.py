@@ -105,27 +105,33 @@ def test_a_packed_replay_gives_other_examples_their_padded_gradient(kind):
     assert (model.tuning.way, passes) == ("packed, replayed", [])
 
 
-def test_graphs_in_any_order_give_the_eager_gradient_and_write_into_no_other_tensor(monkeypatch):
+def test_graphs_in_any_order_give_the_eager_gradient():
+    model, plain, draws = adapted(), adapted(), random.Random(0)
+    plain.tuning.give_up_graphs()
+    model.tuning._may_compile = False
+    for _ in range(80):
+        examples = drawn(*(draws.randint(60, 300) for _ in range(4)), prompt=draws.randint(1, 50))
+        assert relative_difference(gradient(model, examples, steps_left=10**5), gradient(plain, examples)) < ROUNDING
+        model.evaluate(examples)
+    assert len(model.tuning._replays) > 1
+
+
+def test_a_replay_writes_into_no_other_tensor_after_another_model_has_ended(monkeypatch):
     class Graph(torch.cuda.CUDAGraph):
         def __del__(self):
             torch._C._cuda_clearCublasWorkspaces()  # as torch 2.12 to 2.14 do
 
     monkeypatch.setattr(torch.cuda, "CUDAGraph", Graph)
-    wide = LLAMA | {"hidden_size": 2048}
-    earlier, model, plain, draws = adapted(), adapted(wide), adapted(wide), random.Random(0)
-    plain.tuning.give_up_graphs()
-    model.tuning._may_compile = False
+    # cuBLAS uses its workspace only for some shapes, such as these.
+    heads = {"head_dim": 128, "num_attention_heads": 16, "num_key_value_heads": 8}
+    earlier, model = adapted(), adapted(LLAMA | heads | {"hidden_size": 2048, "intermediate_size": 4096})
+    examples = drawn(500, 480, 510, 490)
     earlier.tuning.rehearse_replay(drawn(50, 40))
-    others = []
-    for step in range(80):
-        examples = drawn(*(draws.randint(60, 300) for _ in range(4)), prompt=draws.randint(1, 50))
-        assert relative_difference(gradient(model, examples, steps_left=10**5), gradient(plain, examples)) < ROUNDING
-        if step == 40:
-            del earlier
-            gc.collect()
-        model.evaluate(examples)
-        others.append(torch.full((2**22,), 7.0, device="cuda"))
-    assert len(model.tuning._replays) > 1
+    assert model.tuning.rehearse_replay(examples).is_same
+    del earlier
+    gc.collect()
+    others = [torch.full((2**20,), 7.0, device="cuda") for _ in range(400)]
+    gradient(model, examples)
     assert all((each == 7).all() for each in others)
 
 

@@ -8,6 +8,7 @@ TINY=1, the cases run on a CPU with a tiny base.
 """
 
 import json
+import os
 import socket
 import sys
 import time
@@ -71,6 +72,7 @@ def swarm(name: str, founder: list[object], joiner: list[object]) -> Figures:
 def tests() -> None:
     """The tests that need a card."""
     files = sorted((Path(__file__).parents[3] / "python/tests").glob("test_cuda*.py"))
+    os.environ["USE_HUB_KERNELS"] = "0"  # as in the worker, so that the tests need no network
     job = Job("tests", sys.executable, "-m", "pytest", "-q", "--tb=short", "--numprocesses", 1 if TINY else 6, *files)
     say("tests", exit=job.wait(), seconds=job.seconds, summary=job.text.splitlines()[-1])
 
@@ -115,14 +117,14 @@ def private(batch: str) -> None:
 
 
 def serve() -> None:
-    """Tokens are drawn, since the most probable one of a base with random weights may be the end."""
+    """Tokens are drawn, since a base with random weights may favour the end. Each user has a seed of their own."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     server = murmur("serve", "serve", base("135m"), "--port", port, *BACKEND)
 
-    def ask(_: object = None) -> int:
+    def ask(seed: int) -> int:
         body = json.dumps(
-            {"prompt": "Once upon a time, there was a", "max_tokens": 128, "temperature": 1, "seed": 1}
+            {"prompt": "Once upon a time, there was a", "max_tokens": 128, "temperature": 1, "seed": seed}
         ).encode()
         request = urllib.request.Request(f"http://127.0.0.1:{port}/v1/completions", body)
         return json.load(urllib.request.urlopen(request, timeout=90))["usage"]["completion_tokens"]
