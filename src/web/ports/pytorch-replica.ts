@@ -9,6 +9,6 @@ export async function pytorchReplica(): Promise<never> {
   throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: 'A browser cannot compute with PyTorch' })
 }
 
-export const startEarlyWorker = pytorchReplica
+export const startEarlyWorker = (): Promise<never> => pytorchReplica()
 
 export async function dropEarlyWorker(): Promise<void> {}
