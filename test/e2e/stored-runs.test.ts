@@ -1,3 +1,4 @@
+// Tier: usual, because stored data must keep opening.
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -283,6 +284,17 @@ const INTERRUPTED: [release: string, run: string, steps: number[], flags: string
   ['17cda4d4', 'answers', [22, 23], ['--data data/mail-a.jsonl', '--data data/mail-b.jsonl']],
   ['17cda4d4', 'stages', [21, 22, 34], [EXAMPLES, '--host stage-0', '--host stage-1']],
   ['17cda4d4', 'torch', [21, 21], [EXAMPLES]],
+  [
+    'd88e9224',
+    'stages',
+    [9, 10, 19],
+    [
+      `${EXAMPLES} --validation data/check-a.jsonl`,
+      '--data data/b.jsonl --validation data/check-b.jsonl --host stage-0',
+      '--host stage-1',
+    ],
+  ],
+  ['d88e9224', 'torch', [21, 21], [EXAMPLES, '--data data/b.jsonl']],
 ]
 
 for (const [release, run, steps, flags] of INTERRUPTED) {
@@ -329,9 +341,16 @@ const ENROLLED = [
     round: 2,
     sites: [REDACTING, { name: 'c', flags: '--data data/mail-b.jsonl', replace: false }],
   },
+  // Its organizer has undone round 1.
+  {
+    release: 'd88e9224',
+    round: 2,
+    sites: [{ name: 'b', flags: '--data data/mail-b.jsonl', replace: false }],
+    begins: 'with the untrained model',
+  },
 ]
 
-for (const { release, round, sites } of ENROLLED) {
+for (const { release, round, sites, begins = '' } of ENROLLED) {
   test.serial(`the enrolled sites of ${release} train the next round, and redact as before`, async t => {
     await enter(t, release)
     const parent = await storedId('weekly-a')
@@ -345,6 +364,7 @@ for (const { release, round, sites } of ENROLLED) {
     )
     for (const service of services) await service.object(({ message }) => message === `Joining round ${round}`)
     const printed = Object.values(await organizer.ended).join('\n')
+    t.regex(printed, new RegExp(`^Round ${round} begins ${begins}`, 'm'))
     // The organizer of 22090865 is on its own list of enrolled sites.
     t.false(printed.includes(`waiting for ${sites.length + 2} peers`))
     const [, model, partners] = /^model ([0-9a-f]+), shared with (.+)$/m.exec(printed)!

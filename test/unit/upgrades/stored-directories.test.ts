@@ -91,7 +91,7 @@ async function checkRecords(t: ExecutionContext, root: string, run: string): Pro
 
 test.serial('every release has run directories', t => {
   const releases = globSync('*/', { cwd: STORED }).filter(name => /^[0-9a-f]{7,8}$/.test(name))
-  t.true(releases.length >= 12)
+  t.true(releases.length >= 13)
   t.deepEqual([...new Set(directories.map(releaseOf))], releases.sort())
 })
 
