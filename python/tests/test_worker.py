@@ -290,6 +290,13 @@ def test_an_error_at_the_copy_to_the_host_keeps_its_cause():
     assert "illegal memory access" in worker.respond({"task": "evaluate"}, b"")[0]["error"]["message"]
 
 
+def test_generated_tokens_reach_murmur_as_floats_like_all_numbers():
+    worker, request = Worker(), {"requests": [{"prompt": [1, 2, 3], "count": 4}] * 2, "ends": [], "symbols": 50}
+    worker.model = adapted(CONFIGS[0])
+    _, sent = worker.respond({"task": "greedy", **request}, b"")
+    assert memoryview(sent).cast("B").cast("f").tolist() == worker.model.greedy(**request)["values"].flatten().tolist()
+
+
 def test_cublas_runs_out_of_memory_in_its_own_words():
     assert is_out_of_memory(RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"))
 

@@ -39,13 +39,13 @@ class Worker:
     def respond(
         self, request: Json, payload: memoryview, room: Callable[[int], memoryview] = fresh_room
     ) -> tuple[Json, memoryview]:
-        """The reply, and the bytes of its tensor `values`: floats as float32, and other types as they are."""
+        """The reply, and the bytes of its tensor `values`: bytes as they are, and numbers as float32."""
         try:
             reply = self.answer(values=memoryview(payload), **request)
             if (values := reply.pop("values", None)) is not None and values.numel():
                 import torch
 
-                dtype = torch.float32 if values.is_floating_point() else values.dtype
+                dtype = torch.uint8 if values.dtype == torch.uint8 else torch.float32
                 result = room(dtype.itemsize * values.numel())
                 # A kernel's error surfaces only at this copy, which comes straight from the device.
                 torch.frombuffer(result, dtype=dtype).copy_(values.flatten())
