@@ -128,6 +128,24 @@ export function sparseWorkSuite(
     t.true(Math.abs(squares / sumOfSquares(after) - 1) < 1e-3)
   })
 
+  test(`${name}: changes below the resolution of the unsent change add up`, async t => {
+    const [length, rounds, small] = [4096, 32, 2 ** -10]
+    let round = 0
+    const dither = () => (round + 1 / 2) / rounds
+    const site = await sparseSite(implementation, [tensor('w', 64, 64)], new Float32Array(length), dither)
+    const learn = async (change: number) => {
+      await site.train(new Float32Array(length).fill(change))
+      await site.publish(() => ({ density: 1 / length }))
+      await site.rebase(retainsAll)
+      return (await site.read('parameters')).toSorted()[length / 2]!
+    }
+    t.is(await learn(1), 1)
+    // Each is an eighth of the distance from 1 to the next bfloat16, so any fixed rounding loses or inflates all of them.
+    let median = 0
+    for (; round < rounds; round++) median = await learn(small)
+    t.is(median, 1 + rounds * small)
+  })
+
   test(`${name}: a trainer that retains nothing ends on the exact shared model, statistics included`, async t => {
     const site = await sparseSite(implementation, MODEL, START)
     await site.publish(() => ({}))

@@ -68,8 +68,16 @@ export const onHost =
     }
   }
 
-/** One site under `sparse` without its policy and network: a test gives the factors, and the other sites' updates. */
-export async function sparseSite(implementation: Implementation, tensors: readonly TestTensor[], start: Float32Array) {
+/**
+ * One site under `sparse` without its policy and network: a test gives the factors, and the other sites' updates.
+ * @param next its random numbers. Implementations draw in different orders, and with one number they still sample and round alike.
+ */
+export async function sparseSite(
+  implementation: Implementation,
+  tensors: readonly TestTensor[],
+  start: Float32Array,
+  next = () => 1 / 2,
+) {
   const ranges = cutRanges(layoutParameters(tensors.map(tensor => ({ ...tensor, part: 'all' }))).tensors)
   const [arena, shared] = [createArena(), sharedFloats(start.length)]
   const allocate = (length: number) => arena.floats(length)
@@ -79,8 +87,7 @@ export async function sparseSite(implementation: Implementation, tensors: readon
   const opened = await implementation(tensors, {
     ranges,
     clock,
-    // Implementations draw in different orders, and with one number they still sample and round alike.
-    random: Object.assign(random(0), { next: () => 1 / 2 }),
+    random: Object.assign(random(0), { next }),
     transport: { id: 'own' },
     parameters: { allocate, snapshot: async () => ({ step: 0 }), apply: async () => ({ step: 0 }) },
     sum: {

@@ -51,6 +51,18 @@ for (const [title, facts, reason] of CASES)
     t.deepEqual(lackingWork(factsOf(facts)), reason ? [{ peer: 'd', reason }] : [])
   })
 
+test("the work that a site has missed is the median of all holders' figures, so that a minority cannot convict it", t => {
+  const account = { seconds: 60, computing: 1, sites: 0, network: 0, speed: 1, work: 1 }
+  const judge = (shares: number[]) => {
+    const statementOf = (share: number) => ({ account, missed: [{ peer: 'a', share, reason: 'absent' as const }] })
+    const statements = new Map(shares.map((share, i) => ['abcde'[i]!, statementOf(share)]))
+    const facts = { statements, isReplicated: false, sharesSteps: false }
+    return { work: closedAccounts(facts).get('a')!.work, missing: lackingWork(facts).map(({ peer }) => peer) }
+  }
+  t.deepEqual(judge([0, 0.9, 0.1, 0.8, 0.05]), { work: 0.9, missing: [] })
+  t.deepEqual(judge([0, 0.9, 0.7, 0.8, 0.05]), { work: 0.3, missing: ['a'] })
+})
+
 function namedAtDeadline(linksCost: WorkFacts['linksCost'], sites: Partial<Account>[], absence = 0): string {
   const usual = { seconds: 60, computing: 1, sites: 0, network: 0, speed: 1, work: 1 }
   const missed = absence > 0 ? [{ peer: 'x', share: absence, reason: 'absent' as const }] : []
