@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import ts from 'typescript'
 import type { Surface } from './surface.ts'
+import { visit } from './syntax.ts'
 import { TypeFacts } from './type-facts.ts'
 
 const ROUTE_METHODS = ['get', 'post', 'put', 'delete', 'all']
@@ -107,9 +108,4 @@ function isCallOf(node: ts.Node, methods: readonly string[]): node is MethodCall
 function receiverOf(checker: ts.TypeChecker, call: MethodCall): string | undefined {
   const parent = checker.getSymbolAtLocation(call.expression)?.declarations?.[0]?.parent
   return parent && (ts.isClassLike(parent) || ts.isInterfaceDeclaration(parent)) ? parent.name?.text : undefined
-}
-
-function visit(node: ts.Node, take: (node: ts.Node) => void): void {
-  take(node)
-  ts.forEachChild(node, child => visit(child, take))
 }

@@ -26,6 +26,10 @@ export class Surface {
     return this.#facts.has(path)
   }
 
+  paths(): string[] {
+    return [...this.#facts.keys()]
+  }
+
   /** What would break a program that was written against `earlier`. */
   breaks(earlier: Surface): string[] {
     return [...earlier.#facts].flatMap(([path, before]) => {

@@ -1,4 +1,5 @@
 import test from 'ava'
+import { describeSize, rises } from '../../surface/size.ts'
 import { Surface } from '../../surface/surface.ts'
 
 const breaks = (before: string, after: string): string[] => Surface.parse(after).breaks(Surface.parse(before))
@@ -12,4 +13,13 @@ test('removals, lost types and new requirements are breaks', t => {
 test('additions and dropped requirements are not', t => {
   t.deepEqual(breaks('a :: string', 'a :: object | requires b | string\na.b :: number'), [])
   t.deepEqual(breaks('a :: object | requires b', 'a :: object'), [])
+})
+
+test('every count is printed with its change, and only one that has risen needs to be accepted', t => {
+  const [now, earlier] = [
+    { lines: 90, flags: 12, warnings: 7 },
+    { lines: 100, flags: 11, warnings: 7 },
+  ]
+  t.deepEqual(describeSize(now, earlier), ['lines: 90 (-10)', 'flags: 12 (+1)', 'warnings: 7 (unchanged)'])
+  t.deepEqual(rises(now, earlier), ['flags rose to 12'])
 })
