@@ -126,8 +126,9 @@ inBrowser('when a command ends with its dashboard, the page has the result and s
     source.write({ type: 'report', ...largeReport(3), omitted: 0, by, time: atSecond(40) })
     source.write({ type: 'state', state: 'stopped', by, time: atSecond(40) })
   }
+  const refused = page.waitForEvent('requestfailed', request => request.url().endsWith('api/run'))
   await resources.disposeAsync()
-  await page.waitForEvent('requestfailed', request => request.url().endsWith('api/run'))
+  await refused
   await page.locator('#next').waitFor()
   t.regex((await page.locator('#next code').textContent())!, /murmur.* dashboard "runs\/my demo"$/)
   t.is(await page.locator('#connection').textContent(), 'The end')

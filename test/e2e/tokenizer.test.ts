@@ -28,6 +28,7 @@ test('a run with a tokenizer.json: join without the file, evaluate, generate, ex
   const joiner = spawn(['join', invitations[0]!, '--data', text, '--directory', 'second', ...NETWORK], elsewhere)
   await joiner.event('exchange', ({ partner, outcome }) => partner === peer && outcome === 'ok')
   t.is(readFileSync(join(elsewhere, 'second', 'tokenizer.json'), 'utf8'), json)
+  await first.event('step', ({ step }) => step >= 200) // An untrained model writes no text.
   for (const each of [joiner, first]) each.kill('SIGINT')
   for (const each of [joiner, first]) t.is((await each.ended).code, 0)
   t.is(readdirSync(join(folder, 'cache', 'murmuration', 'tokens')).length, 1) // both peers read the same one
