@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 import torch
+from record_cost import pytest_runtest_protocol  # noqa: F401
+from warm_peers import POOL, use_warm_peers
 
 torch.set_num_threads(1)
 
@@ -25,6 +27,12 @@ def _own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("OMP_NUM_THREADS", "1")
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1] / "src"))
+
+
+@pytest.fixture(autouse=True)
+def _warm_peers(request, monkeypatch):
+    if POOL and not request.node.get_closest_marker("cold"):
+        use_warm_peers(monkeypatch)
 
 
 @pytest.fixture

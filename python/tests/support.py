@@ -1,12 +1,15 @@
 import json
+import os
 import re
 import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import torch
 from torch import nn
+from warm_peers import POOL
 
 from murmur_mesh._base.node import murmur_command
 
@@ -17,6 +20,9 @@ LOCAL = {**NETWORK, "wait_for": 1, "allow_missing": True}
 # A busy machine must not make peers count as lost.
 PATIENT = {"heartbeat.interval": 0.25, "heartbeat.timeout": 30}
 HANG_SECONDS = 120
+# Under test/suites/main.ts, its programs begin with torch, transformers and PEFT imported.
+PYTHON = os.environ.get("MURMUR_TEST_FORKING_PYTHON", sys.executable)
+WARM_CLI = Path(__file__).parents[2] / "test/support/warm/run-command.ts"
 
 
 def network(seed=0, width=16):
@@ -74,7 +80,9 @@ def events(directory, kind):
 
 
 def murmur(*args):
-    return subprocess.run([*murmur_command(), *map(str, args)], capture_output=True, text=True, timeout=HANG_SECONDS)
+    node, cli = murmur_command()
+    command = [node, WARM_CLI if POOL else cli]
+    return subprocess.run([*command, *map(str, args)], capture_output=True, text=True, timeout=HANG_SECONDS)
 
 
 def printed(process, pattern):

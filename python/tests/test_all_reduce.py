@@ -17,8 +17,6 @@ from torch.nn.parallel import DistributedDataParallel
 
 import murmur_mesh
 
-pytestmark = pytest.mark.long
-
 STEPS = 25
 SETTINGS = PATIENT | {"averaging.algorithm": "all-reduce", "averaging.every": 10}
 

@@ -7,11 +7,9 @@ from pathlib import Path
 import pytest
 import torch
 from safetensors.torch import load_file
-from support import LOOPBACK, events, murmur, outputs, printed
+from support import LOOPBACK, PYTHON, events, murmur, outputs, printed
 
 from murmur_mesh._base.node import murmur_command
-
-pytestmark = pytest.mark.long
 
 EXAMPLES = Path(__file__).parents[1] / "examples"
 HELP_DESK = Path(__file__).parents[2] / "texts/help-desk"
@@ -21,7 +19,7 @@ TWO_SITES = ("--listen", LOOPBACK)
 
 @pytest.mark.skipif(not MNIST.exists() and "CI" not in os.environ, reason="MNIST is missing: run .ci/references")
 def test_two_sites_with_five_digits_each_learn_all_ten(spawn):
-    command = (sys.executable, EXAMPLES / "mnist.py", "--data", MNIST, "--steps", 600, *TWO_SITES)
+    command = (PYTHON, EXAMPLES / "mnist.py", "--data", MNIST, "--steps", 600, *TWO_SITES)
     founder = spawn(*command, "--digits", "01234")
     joiner = spawn(*command, "--digits", "56789", printed(founder, r"invitation: ([^\s\[]+)"))
     first, second = (float(re.search(r"ten digits: (\S+)", text)[1]) for text in outputs(founder, joiner))
@@ -50,7 +48,7 @@ def test_sft_trainer_and_a_built_in_peer_train_one_adapter(spawn):
     )
     invitation = printed(founder, r" join '(.+)'")
     joiner = spawn(
-        sys.executable, EXAMPLES / "finetune.py", *base, "--data", HELP_DESK / "site-2.jsonl", *TWO_SITES, invitation
+        PYTHON, EXAMPLES / "finetune.py", *base, "--data", HELP_DESK / "site-2.jsonl", *TWO_SITES, invitation
     )
     outputs(joiner)
     outputs(founder)

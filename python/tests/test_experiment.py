@@ -1,12 +1,9 @@
 import json
 import shlex
-import sys
 from pathlib import Path
 
 import pytest
-from support import events, murmur
-
-pytestmark = pytest.mark.long
+from support import PYTHON, events, murmur
 
 SCRIPT = Path(__file__).parents[1] / "examples/compare/train.py"
 
@@ -15,7 +12,7 @@ def run(**changes):
     experiment = {
         "name": "own",
         "question": "Does it average?",
-        "command": shlex.join([sys.executable, str(SCRIPT)]),
+        "command": shlex.join([PYTHON, str(SCRIPT)]),
         "baseline": "local",
         "seeds": 1,
         "samples": 4,
@@ -85,7 +82,7 @@ def test_all_arms_and_sites_start_alike_and_an_arm_without_a_common_model_is_not
         {"name": "local", "run": {"averaging": {"algorithm": "local-sgd", "every": 2}}},
         {"name": "apart", "run": {"averaging": {"algorithm": "none"}}},
     ]
-    command = shlex.join([sys.executable, "unseeded.py"])
+    command = shlex.join([PYTHON, "unseeded.py"])
     result = run(arms=arms, command=command, run={"steps": 3, "heartbeat": {"timeout": 30}})
     assert result.returncode == 0, result.stderr
     starts = Path("starts.txt").read_text().splitlines()
@@ -97,7 +94,7 @@ def test_all_arms_and_sites_start_alike_and_an_arm_without_a_common_model_is_not
     assert local["beforeFinalMean"]["lossMean"] < local["samples"][-1]["lossMean"]
     for cell in Path("my results").glob("runs/*"):
         assert events(cell / "site-0", "step")[0]["by"] < events(cell / "site-1", "step")[0]["by"]
-    assert sys.executable not in Path("my results/report.html").read_text()
+    assert PYTHON not in Path("my results/report.html").read_text()
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,6 @@ from transformers import EarlyStoppingCallback, Trainer, TrainerCallback, Traini
 import murmur_mesh
 import murmur_mesh.lightning
 
-pytestmark = pytest.mark.long
-
 DATA = [{"inputs": torch.ones(2), "labels": torch.ones(1)}] * 32  # four batches
 STEPS, RATE = 8, 0.01
 

@@ -146,7 +146,6 @@ def test_the_peer_refuses_another_reference_by_name_and_lets_a_copy_follow():
     run_ranks(lambda: None, found, join)
 
 
-@pytest.mark.long
 def test_a_founders_copy_follows_into_the_next_round_and_stays_over_a_restart():
     def start(number):
         trainer = anchored(0, MurmurCallback(settings={"round": number}, directory="run", **LOCAL))

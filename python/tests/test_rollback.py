@@ -10,8 +10,6 @@ import murmur_mesh
 from murmur_mesh._bridge.membership import Session
 from murmur_mesh._swarm.turns import Turns
 
-pytestmark = pytest.mark.long
-
 X = torch.randn(256, 8, generator=torch.Generator().manual_seed(0))
 Y = X.sum(1, keepdim=True)
 

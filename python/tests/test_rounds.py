@@ -1,11 +1,10 @@
 import json
 import shlex
-import sys
 import time
 from pathlib import Path
 
 import torch
-from support import NETWORK, PATIENT, murmur, network, train_step, vector
+from support import NETWORK, PATIENT, PYTHON, murmur, network, train_step, vector
 
 import murmur_mesh
 from murmur_mesh._base.node import murmur_command
@@ -38,7 +37,7 @@ def test_an_enrolled_site_runs_its_own_script_in_every_round(spawn):
                 assert torch.equal(vector(model), ends[-1])
             else:
                 invitation = json.loads(murmur("invite", "a", "--stay", "--json").stdout)["invitation"]
-                script = ["--run", shlex.join([sys.executable, "train.py"])]
+                script = ["--run", shlex.join([PYTHON, "train.py"])]
                 place = ["-d", "b", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns"]
                 place += ["--name", "b", "--no-share-metrics"]
                 site = spawn(*murmur_command(), "join", invitation, "--stay", *script, *place)

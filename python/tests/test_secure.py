@@ -16,8 +16,6 @@ import murmur_mesh
 from murmur_mesh import MurmurError
 from murmur_mesh._loop.batches import Batches
 
-pytestmark = pytest.mark.long
-
 STEPS = 24
 EXAMPLES = [100, 100, 200, 400]
 WEIGHTS = [1 / 6, 1 / 6, 1 / 3, 1 / 3]  # the two small sites must hide the largest

@@ -24,8 +24,6 @@ from murmur_mesh import MurmurError
 from murmur_mesh._bridge.requests import Request
 from murmur_mesh._loop import termination as _termination
 
-pytestmark = pytest.mark.long
-
 STEPS = 24
 TOGETHER = {**LOCAL, "wait_for": 2, "wait_timeout": "120s"}
 

@@ -3,13 +3,12 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from base64 import b64encode
 from pathlib import Path
 
 import pytest
 import torch
-from support import HANG_SECONDS, LOCAL
+from support import HANG_SECONDS, LOCAL, PYTHON
 from torch import nn
 
 import murmur_mesh
@@ -24,7 +23,7 @@ def numbers(text):
 
 def test_a_site_of_d663b0e6_resumes_with_its_optimizer_and_local_tensors():
     shutil.copytree(STORED / "torch", "torch")
-    printed = subprocess.check_output([sys.executable, STORED / "loop.py"], text=True, timeout=HANG_SECONDS)
+    printed = subprocess.check_output([PYTHON, STORED / "loop.py"], text=True, timeout=HANG_SECONDS)
     assert numbers(printed) == pytest.approx(numbers((STORED / "torch.expected.txt").read_text()), abs=2e-3)
 
 
@@ -34,7 +33,7 @@ def resumed(release, edit=lambda script: script):
     script = Path("loop.py").read_text().replace("wait_timeout=", "allow_missing=True, wait_timeout=")
     Path("loop.py").write_text(edit(script))
     environment = os.environ | {"MURMUR_RUN_KEY": b64encode(32 * b"0").decode()}
-    return subprocess.check_output([sys.executable, "loop.py"], text=True, env=environment, timeout=3 * HANG_SECONDS)
+    return subprocess.check_output([PYTHON, "loop.py"], text=True, env=environment, timeout=3 * HANG_SECONDS)
 
 
 def test_sparse_and_secure_sites_of_a14b76ab_resume_and_end_with_one_model():
@@ -71,18 +70,19 @@ def test_sparse_sites_of_fb77b2c3_resume_with_their_declared_scheduler():
         Path(site, "identity.key").write_bytes(b"\x08\x01\x12\x40" + site.ljust(32).encode() + bytes.fromhex(public))
     Path("torch-a/run.key").write_bytes(b64encode(32 * b"0"))
     Path("loop.py").write_text(Path("loop.py").read_text().replace("{28550 + k}", "0"))
-    printed = subprocess.check_output([sys.executable, "loop.py"], text=True, timeout=3 * HANG_SECONDS)
+    printed = subprocess.check_output([PYTHON, "loop.py"], text=True, timeout=3 * HANG_SECONDS)
     assert printed == Path("torch.expected.txt").read_text()
 
 
 def test_a_script_of_22090865_finds_its_unfinished_run_and_goes_on_as_it_did():
     shutil.copytree(STORED.with_name("22090865"), ".", dirs_exist_ok=True)
-    printed = subprocess.check_output([sys.executable, "loop.py"], text=True, timeout=HANG_SECONDS)
+    printed = subprocess.check_output([PYTHON, "loop.py"], text=True, timeout=HANG_SECONDS)
     assert numbers(printed) == pytest.approx(numbers(Path("torch.expected.txt").read_text()), abs=2e-3)
 
 
-def test_two_scripts_of_17cda4d4_find_their_runs_and_end_with_one_model():
-    shutil.copytree(STORED.with_name("17cda4d4"), ".", dirs_exist_ok=True)
+@pytest.mark.parametrize("release", ["17cda4d4", "d88e9224"])
+def test_two_scripts_find_their_runs_and_end_with_one_model(release):
+    shutil.copytree(STORED.with_name(release), ".", dirs_exist_ok=True)
     for site, public in {
         "runs/pytorch-a": "b8d152aa0ccaeb26ed71795c81dff8ba9a87e28c288316362e89319b4535ab18",
         "runs/pytorch-b": "44fcc5ea2d1b6b809ee1a9d34c253a9d57c3550fb6207826353d7fe687a812bb",
@@ -90,7 +90,7 @@ def test_two_scripts_of_17cda4d4_find_their_runs_and_end_with_one_model():
         Path(site, "identity.key").write_bytes(b"\x08\x01\x12\x40" + site.ljust(32).encode() + bytes.fromhex(public))
     Path("runs/pytorch-a/run.key").write_bytes(b64encode(32 * b"0"))
     # The runs hold a hash of the script, so its ports cannot be changed.
-    sites = [subprocess.Popen([sys.executable, "loop.py", site], stdout=subprocess.PIPE, text=True) for site in "ab"]
+    sites = [subprocess.Popen([PYTHON, "loop.py", site], stdout=subprocess.PIPE, text=True) for site in "ab"]
     try:
         printed = [site.communicate(timeout=3 * HANG_SECONDS)[0].splitlines() for site in sites]
     finally:

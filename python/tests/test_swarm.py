@@ -12,6 +12,7 @@ from support import (
     LOCAL,
     NETWORK,
     PATIENT,
+    PYTHON,
     close_all,
     events,
     first_checkpoint,
@@ -387,7 +388,7 @@ def test_a_ddp_site_is_one_peer(spawn, monkeypatch, algorithm):
         model, None, settings=PATIENT | EAGER | {"averaging.algorithm": algorithm}, **LOCAL
     ) as swarm:
         script = Path(__file__).with_name("ddp_site.py")
-        ranks = [spawn(sys.executable, script, swarm.invitation, str(rank)) for rank in range(2)]
+        ranks = [spawn(PYTHON, script, swarm.invitation, str(rank)) for rank in range(2)]
         until(lambda: swarm.exchanges > 0 or any(rank.poll() is not None for rank in ranks), swarm)
     outputs(*ranks)
     assert not torch.equal(vector(model), before)

@@ -3,6 +3,7 @@
 import json
 import math
 import random
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -20,8 +21,6 @@ from transformers import BertConfig, BertModel, LlamaConfig, LlamaForCausalLM, P
 
 import murmur_mesh
 from murmur_mesh._frameworks.callback import MurmurCallback
-
-pytestmark = pytest.mark.long
 
 WORDS = [f"w{index}" for index in range(14)]
 SIZES = {"vocab_size": 16, "hidden_size": 16, "intermediate_size": 32, "num_attention_heads": 2, "num_hidden_layers": 1}
@@ -78,6 +77,8 @@ def test_the_guides_grpo(monkeypatch):
 
 
 def test_the_guides_embedding_model(monkeypatch):
+    # `.ci/references` puts it aside, since transformers would import its scikit-learn in every test.
+    monkeypatch.syspath_prepend(Path(sys.prefix) / "share/sentence-transformers")
     import sentence_transformers as st
 
     quick = partial(st.SentenceTransformerTrainingArguments, **QUICK)

@@ -1,3 +1,4 @@
+// Tier: alone, because its 18 peers share one thread.
 import { join } from 'node:path'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'

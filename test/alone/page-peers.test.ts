@@ -1,3 +1,4 @@
+// Tier: alone, because it counts the exchanges that succeed.
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import type { Browser, Page } from 'playwright-core'

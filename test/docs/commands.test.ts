@@ -1,3 +1,4 @@
+// Tier: usual, because the manual's commands are a promise to every user.
 import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

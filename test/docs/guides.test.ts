@@ -1,3 +1,4 @@
+// Tier: quick, because it only reads the manual.
 import test from 'ava'
 import { type Block, commandsOf, guides, isOutput, isRunnable, isWorkedExample, read, snippetsOf } from './pages.ts'
 

@@ -1,3 +1,4 @@
+// Tier: quick, because it only reads the manual.
 import { existsSync, globSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'ava'

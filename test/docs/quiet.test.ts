@@ -1,7 +1,6 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { bundledSource } from '../support/bundled-source.ts'
 import { folderWith } from '../support/data-files.ts'
 import { blocksOf, commandsOf } from './pages.ts'
 import { writeReaderFiles } from './reader-files.ts'
@@ -17,7 +16,7 @@ test(`the tutorial's start and join print at most ${MOST_WORDS} words each, and 
   const blocks = blocksOf('docs/guides/tutorial.md').filter(({ marks }) => marks.ci === 'tutorial')
   const cwd = folderWith({})
   await writeReaderFiles(t, cwd, blocks.map(({ text }) => text).join('\n'))
-  const env = { ...(await bundledSource()), XDG_CACHE_HOME: join(cwd, 'cache'), HF_HUB_OFFLINE: '1' }
+  const env = { XDG_CACHE_HOME: join(cwd, 'cache'), HF_HUB_OFFLINE: '1' }
   const commands = blocks.map(({ text }) => commandsOf(text)[0]!.slice(1))
   const argumentsOf = (name: string): string[] => tinyArguments(commands.find(([first]) => first === name)!, cwd)
   const type = (args: string[]) => openTerminal(t, ['murmur', ...args], { cwd, env })

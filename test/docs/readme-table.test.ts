@@ -1,16 +1,12 @@
-import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
+import { text } from 'node:stream/consumers'
 import test from 'ava'
-import { bundledSource } from '../support/bundled-source.ts'
+import { startMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 import { commandsOf, read } from './pages.ts'
 import { tinyArguments } from './tiny-arguments.ts'
 
-const bin = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))
-const env = { ...process.env, ...(await bundledSource()) }
 const commands = Array.from(read('README.md').matchAll(/\| `(npx murmur .+)` \|$/gm), ([, command]) => command!)
 
 /** What a command must print, by a word that only it has. */
@@ -50,9 +46,9 @@ for (const command of commands)
         '-d',
         'demo',
       )
-    const running = promisify(execFile)(process.execPath, [bin, ...args], { cwd, env })
-    t.teardown(() => void running.child.kill('SIGKILL'))
-    const { stdout, stderr } = await running
+    const child = startMurmur(t, args, { cwd })
+    const [stdout, stderr, { code }] = await Promise.all([text(child.stdout), text(child.stderr), child.closed])
+    t.is(code, 0, stderr)
     t.regex(stderr + stdout, SUBJECTS[subject]!)
     if (subject === 'topology')
       t.regex(await readFile(join(cwd, 'demo', 'run.yaml'), 'utf8'), /kind: random-neighbours/)

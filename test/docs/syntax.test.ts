@@ -1,3 +1,4 @@
+// Tier: quick, because it only reads the manual.
 import test from 'ava'
 import type { Command } from 'commander'
 import { createProgram } from '../../src/cli/program.ts'

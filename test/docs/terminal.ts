@@ -1,15 +1,15 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { join } from 'node:path'
+import { EventEmitter, once } from 'node:events'
 import type { ExecutionContext } from 'ava'
-import { root } from './pages.ts'
+import { coldProcess, startMurmur } from '../support/murmur-process.ts'
+import type { CommandProcess } from '../support/warm/warm-process.ts'
 import type { Shell } from './run-script.ts'
 
 /** A command as its reader sees it, with standard output and error in one text. */
 export interface Terminal {
-  child: ChildProcess
+  child: CommandProcess
   /** What it has printed so far. */
   text(): string
+  hasEnded(): boolean
   ended: Promise<{ code: number | null; text: string }>
   /** Resolves with the pattern's first group once it is printed, and rejects if the command ends without it. */
   printed(pattern: RegExp): Promise<string>
@@ -27,24 +27,29 @@ export function patternOf(line: string): RegExp {
   return new RegExp(line.split('...').map(loose).join('.*'))
 }
 
-export function openTerminal(t: ExecutionContext, [program = '', ...args]: string[], { cwd, env }: Shell): Terminal {
-  const options = { cwd, env: { ...process.env, ...env } }
+export function openTerminal(t: ExecutionContext, [program = '', ...args]: string[], shell: Shell): Terminal {
+  const quiet = program === 'curl' ? ['--silent', '--fail', '--noproxy', '*'] : []
   const child =
     program === 'murmur'
-      ? spawn(process.execPath, [join(root, 'bin/murmur.js'), ...args], options)
-      : spawn(program, program === 'curl' ? ['--silent', '--fail', '--noproxy', '*', ...args] : args, options)
-  t.teardown(() => void child.kill('SIGKILL'))
+      ? startMurmur(t, args, shell)
+      : coldProcess([program, ...quiet, ...args], shell.cwd, { ...process.env, ...shell.env })
+  if (program !== 'murmur') t.teardown(() => child.kill('SIGKILL'))
+  const events = new EventEmitter()
   let text = ''
+  let hasEnded = false
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding('utf8').on('data', chunk => {
       text += chunk
-      child.emit('printed')
+      events.emit('printed')
     })
-  const ended = once(child, 'close').then(([code]) => ({ code, text }))
+  const ended = child.closed.then(({ code }) => {
+    hasEnded = true
+    return { code, text }
+  })
   const printed = async (pattern: RegExp) => {
     while (!pattern.test(text))
-      if ('code' in (await Promise.race([once(child, 'printed'), ended]))) throw new Error(text)
+      if ('code' in (await Promise.race([once(events, 'printed'), ended]))) throw new Error(text)
     return pattern.exec(text)![1]!
   }
-  return { child, text: () => text, ended, printed }
+  return { child, text: () => text, hasEnded: () => hasEnded, ended, printed }
 }

@@ -1,5 +1,4 @@
 import type { ExecutionContext } from 'ava'
-import { bundledSource } from '../support/bundled-source.ts'
 import { until } from '../support/until.ts'
 import { type Block, commandsOf, isOutput, isRunnable } from './pages.ts'
 import { SERVER, type Shell } from './run-script.ts'
@@ -24,8 +23,7 @@ interface Window extends Terminal {
  * the command before it has printed those lines, or any terminal if it follows other output. A line `^C` interrupts that
  * command, and output that does not end with a line `...` is its last.
  */
-export async function followExample(t: ExecutionContext, blocks: Block[], { cwd, env }: Shell): Promise<void> {
-  const shell = { cwd, env: { ...env, ...(await bundledSource()) } }
+export async function followExample(t: ExecutionContext, blocks: Block[], shell: Shell): Promise<void> {
   const windows: Window[] = []
   const first = (name: string): Window => windows.find(({ words }) => words[1] === name)!
 
@@ -37,7 +35,7 @@ export async function followExample(t: ExecutionContext, blocks: Block[], { cwd,
 
   async function type(written: string[]): Promise<void> {
     const [program = '', ...args] = await Promise.all(written.map(word => fill(word, written)))
-    const words = [program, ...(program === 'murmur' ? tinyArguments(args, cwd) : args)]
+    const words = [program, ...(program === 'murmur' ? tinyArguments(args, shell.cwd) : args)]
     const window = { ...openTerminal(t, words, shell), words, read: 0, fails: false }
     windows.push(window)
     if (KEEP_RUNNING.includes(args[0]!)) return
@@ -67,8 +65,7 @@ async function readOutput(shown: string, windows: Window[]): Promise<void> {
   const last = shown.split('\n').at(-1)!
   window.fails = last.startsWith('murmur: ')
   if (last === '...') return
-  const hasEnded = () => window.child.exitCode !== null || window.child.signalCode !== null
-  await waitFor(hasEnded, `The command has not ended after:\n${shown}`, [window])
+  await waitFor(window.hasEnded, `The command has not ended after:\n${shown}`, [window])
 }
 
 /** Waits for the newest terminal that prints these lines in order, after those that the page has shown of it. */

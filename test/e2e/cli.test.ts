@@ -1,3 +1,4 @@
+// Tier: usual, because no other file starts the source itself.
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, openSync } from 'node:fs'
@@ -6,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
+import { text as readText } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import test, { type ExecutionContext } from 'ava'
 import type { Command } from 'commander'
@@ -18,7 +20,7 @@ import { parseSpecification } from '../../src/run/specification/parse.ts'
 import { runId } from '../../src/run/specification/run-id.ts'
 import { freshCheckpoint } from '../support/fresh-checkpoint.ts'
 import { ggufFile } from '../support/gguf-file.ts'
-import { oncePrinted } from '../support/murmur-process.ts'
+import { oncePrinted, startMurmur } from '../support/murmur-process.ts'
 import { llamaSettings, tinyLlama } from '../support/tiny-gguf.ts'
 import { exchangeEvent, steps } from '../unit/run/records/events.ts'
 
@@ -57,6 +59,13 @@ function start(t: ExecutionContext, args: readonly string[], { preload, env }: S
 
 function run(t: ExecutionContext, args: readonly string[], init?: StartInit) {
   return start(t, args, init).ended
+}
+
+/** For the tests of what a command does, rather than of how the process starts and ends. */
+async function warm(t: ExecutionContext, args: readonly string[]): Started['ended'] {
+  const child = startMurmur(t, args)
+  const [out, err, { code }] = await Promise.all([readText(child.stdout), readText(child.stderr), child.closed])
+  return { code, out, err }
 }
 
 async function temporaryFolder(t: ExecutionContext): Promise<string> {
@@ -257,26 +266,26 @@ test.serial('doctor prints findings and remedies', async t => {
 
 test('init writes the default run, and overwrites a file only with --force', async t => {
   const path = join(await temporaryFolder(t), 'run.yaml')
-  t.is((await run(t, ['init', path])).code, 0)
+  t.is((await warm(t, ['init', path])).code, 0)
   const text = await readFile(path, 'utf8')
   t.is(runId(parseSpecification(text)), runId(parseSpecification('')))
   await writeFile(path, 'mine')
-  t.deepEqual(await run(t, ['init', path]), {
+  t.deepEqual(await warm(t, ['init', path]), {
     code: 2,
     out: '',
     err: `murmur: ${path} already exists; --force overwrites it\n`,
   })
   t.is(await readFile(path, 'utf8'), 'mine')
-  t.is((await run(t, ['init', path, '--force', '--json'])).out, `${JSON.stringify({ path })}\n`)
+  t.is((await warm(t, ['init', path, '--force', '--json'])).out, `${JSON.stringify({ path })}\n`)
   t.is(await readFile(path, 'utf8'), text)
-  t.is((await run(t, ['init', '-'])).out, text)
-  t.deepEqual(JSON.parse((await run(t, ['--json', 'init', '-'])).out), { specification: text })
-  t.is((await run(t, ['init', join(path, 'below')])).code, 31)
+  t.is((await warm(t, ['init', '-'])).out, text)
+  t.deepEqual(JSON.parse((await warm(t, ['--json', 'init', '-'])).out), { specification: text })
+  t.is((await warm(t, ['init', join(path, 'below')])).code, 31)
 })
 
 test('inspect shows a run directory and a checkpoint', async t => {
   const { path, checkpoint, run: id } = await runDirectory(t)
-  const whole = await run(t, ['inspect', '--json', path])
+  const whole = await warm(t, ['inspect', '--json', path])
   t.deepEqual([whole.code, whole.err], [0, ''])
   const found = JSON.parse(whole.out)
   t.is(found.run, id)
@@ -284,7 +293,7 @@ test('inspect shows a run directory and a checkpoint', async t => {
   t.deepEqual([found.checkpoint.step, found.checkpoint.tokens, found.checkpoint.tensors.length], [50, 6400, 16])
   t.like(found.records, { step: 50, exchanges: { tried: 2, ok: 1, failed: { busy: 1 } }, damagedLines: 1 })
 
-  const text = await run(t, ['inspect', '--tensors', checkpoint])
+  const text = await warm(t, ['inspect', '--tensors', checkpoint])
   t.is(text.code, 0)
   t.regex(text.out, /^step +50$/m)
   t.regex(text.out, /^wte\.weight +256 x 16 +4096 +1\.0\d+$/m)
@@ -295,32 +304,33 @@ test('a damaged or missing checkpoint fails in one line', async t => {
   const { path, checkpoint } = await runDirectory(t)
   await truncate(checkpoint, 5000)
   for (const command of ['inspect', 'evaluate', 'generate']) {
-    const { code, out, err } = await run(t, [command, path])
+    const { code, out, err } = await warm(t, [command, path])
     t.deepEqual([code, out], [30, ''])
     t.regex(err, /^murmur: The checkpoint .*checkpoint-0000000050\.safetensors cannot be used: .*\n$/)
   }
-  const { code, err } = await run(t, ['inspect', join(path, 'nothing')])
+  const { code, err } = await warm(t, ['inspect', join(path, 'nothing')])
   t.is(code, 31)
   t.regex(err, /^murmur: Could not read the checkpoint .*\n$/)
 })
 
 test('evaluate is deterministic, and near the loss of guessing for an untrained model', async t => {
   const { path, checkpoint } = await runDirectory(t)
-  const first = await run(t, ['evaluate', '--json', path])
+  const first = await warm(t, ['evaluate', '--json', path])
   t.deepEqual([first.code, first.err], [0, ''])
   const result = JSON.parse(first.out)
   t.like(result, { checkpoint, step: 50, tokens: 8 * 8 * SIZES.context })
   t.true(Math.abs(result.validationLoss - Math.log(256)) < 0.1)
-  t.is((await run(t, ['evaluate', '--json', checkpoint])).out, first.out)
-  t.is(JSON.parse((await run(t, ['evaluate', '--json', '--batches', '1', path])).out).tokens, 8 * SIZES.context)
-  const missing = await run(t, ['evaluate', path, '--data', join(path, 'nothing')])
+  t.is((await warm(t, ['evaluate', '--json', checkpoint])).out, first.out)
+  t.is(JSON.parse((await warm(t, ['evaluate', '--json', '--batches', '1', path])).out).tokens, 8 * SIZES.context)
+  const missing = await warm(t, ['evaluate', path, '--data', join(path, 'nothing')])
   t.is(missing.code, 11)
   t.regex(missing.err, /^murmur: .*\n$/)
 })
 
 test('generate continues a prompt: the same text for the same seed', async t => {
   const { path } = await runDirectory(t)
-  const generate = (...args: string[]) => run(t, ['generate', path, '--prompt', 'the quick', '--tokens', '30', ...args])
+  const generate = (...args: string[]) =>
+    warm(t, ['generate', path, '--prompt', 'the quick', '--tokens', '30', ...args])
   const [plain, json, other] = [await generate(), await generate('--json'), await generate('--seed', '1')]
   t.deepEqual([plain.code, plain.err], [0, ''])
   const { text, step } = JSON.parse(json.out)
@@ -333,23 +343,23 @@ test('generate continues a prompt: the same text for the same seed', async t => 
 test('generate, evaluate and inspect open a GGUF file', async t => {
   const path = join(await temporaryFolder(t), 'tiny.gguf')
   await writeFile(path, ggufFile(tinyLlama()))
-  const generated = await run(t, ['generate', path, '--json', '--prompt', 'the bird', '--tokens', '5'])
+  const generated = await warm(t, ['generate', path, '--json', '--prompt', 'the bird', '--tokens', '5'])
   t.deepEqual([generated.code, generated.err], [0, ''])
   t.like(JSON.parse(generated.out), { checkpoint: path, prompt: 'the bird' })
-  const evaluated = await run(t, ['evaluate', path, '--json', '--batches', '2'])
+  const evaluated = await warm(t, ['evaluate', path, '--json', '--batches', '2'])
   t.like(JSON.parse(evaluated.out), { checkpoint: path, tokens: 2 * llamaSettings.context })
   for (const unsuited of [
     ['--precision', 'mixed'],
     ['--memory', '1GB'],
   ]) {
-    const { code, err } = await run(t, ['evaluate', path, ...unsuited])
+    const { code, err } = await warm(t, ['evaluate', path, ...unsuited])
     t.is(code, 2)
     t.regex(err, new RegExp(`Expected .*${unsuited[0]}.* for a pretrained model`))
   }
-  const inspected = await run(t, ['inspect', path])
+  const inspected = await warm(t, ['inspect', path])
   t.regex(inspected.out, /^model +llama, layers 2, .*\nends +<\|end\|>\n/ms)
   await truncate(path, 20_000)
-  const cut = await run(t, ['generate', path])
+  const cut = await warm(t, ['generate', path])
   t.deepEqual([cut.code, cut.out], [30, ''])
   t.regex(cut.err, /^murmur: The model .* cannot be used: .* truncated.*\n$/)
 })
@@ -357,7 +367,7 @@ test('generate, evaluate and inspect open a GGUF file', async t => {
 test('quantize writes a smaller model, which generate continues a prompt with', async t => {
   const { path } = await runDirectory(t)
   const file = join(path, 'small.gguf')
-  const { code, out, err } = await run(t, [
+  const { code, out, err } = await warm(t, [
     'quantize',
     path,
     '--weights',
@@ -373,10 +383,10 @@ test('quantize writes a smaller model, which generate continues a prompt with', 
   t.true(Math.abs(loss.before - Math.log(256)) < 0.1 && Math.abs(loss.difference) < 0.01, out)
   t.deepEqual([text, tokens], ["the run's validation text", 2048])
   const [whole, small] = await Promise.all(
-    [path, file].map(model => run(t, ['generate', model, '--tokens', '5', '--prompt', 'the ', '--json'])),
+    [path, file].map(model => warm(t, ['generate', model, '--tokens', '5', '--prompt', 'the ', '--json'])),
   )
   t.is(JSON.parse(small!.out).text, JSON.parse(whole!.out).text)
-  const again = await run(t, ['quantize', path, '--output', file])
+  const again = await warm(t, ['quantize', path, '--output', file])
   t.deepEqual([again.code, again.err], [2, `murmur: ${file} already exists; --force overwrites it\n`])
 })
 
@@ -384,7 +394,7 @@ test('shrink makes a family, of which generate uses the largest that fits', asyn
   const { path } = await runDirectory(t)
   const family = join(path, 'family')
   const shrink = ['shrink', path, '--output', family, '--remove', '0.5', '--steps', '3', '--json', '--quiet']
-  const { code, out, err } = await run(t, shrink)
+  const { code, out, err } = await warm(t, shrink)
   t.deepEqual([code, err], [0, ''])
   const { folder, variants } = JSON.parse(out)
   t.is(folder, family)
@@ -393,11 +403,11 @@ test('shrink makes a family, of which generate uses the largest that fits', asyn
   t.deepEqual(kinds, ['-full.gguf', '-minus-50.gguf', '-minus-50.text-kind.json', '.json']) // the run is gone
   t.true(variants[1].parameters < 0.9 * variants[0].parameters, out)
   const [full, half] = await Promise.all(
-    [[], ['--variant', 'minus-50']].map(options => run(t, ['generate', family, '--tokens', '5', ...options])),
+    [[], ['--variant', 'minus-50']].map(options => warm(t, ['generate', family, '--tokens', '5', ...options])),
   )
   t.regex(full!.err, /^Using full of the family .*: the largest that fits, with .* free\n$/)
   t.regex(half!.err, /^Using minus-50 of the family .*: as asked for\n$/)
-  const inspected = await run(t, ['evaluate', family])
+  const inspected = await warm(t, ['evaluate', family])
   t.deepEqual(
     [inspected.code, inspected.err],
     [2, `murmur: This folder holds several variants of a model: name one of the .gguf files in ${family}\n`],
@@ -412,7 +422,7 @@ test('bootstrap prints its addresses and exits gracefully on SIGINT', async t =>
   const { peer, addresses } = JSON.parse(line)
   t.true(addresses.every((address: string) => address.endsWith(`/p2p/${peer}`)))
   const port = addresses[0].split('/')[4]
-  const taken = await run(t, ['bootstrap', '--listen', `/ip4/127.0.0.1/tcp/${port}`, '--identity', `${identity}2`])
+  const taken = await warm(t, ['bootstrap', '--listen', `/ip4/127.0.0.1/tcp/${port}`, '--identity', `${identity}2`])
   t.is(taken.code, 22)
   t.regex(taken.err, /^murmur: .*\n$/)
   child.kill('SIGINT')

@@ -1,3 +1,4 @@
+// Tier: quick, so that `npm test` has one real swarm.
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { type MurmurProcess, okWith, spawnMurmur } from '../support/murmur-process.ts'
@@ -22,7 +23,7 @@ async function stopPolitely(t: ExecutionContext, peer: MurmurProcess): Promise<n
 
 test.serial('a swarm lives on when a peer is killed, takes in a late one, is stopped and resumed', async t => {
   const { folder, yaml, text } = await runFolder(t)
-  const begin = (...args: string[]) => spawnMurmur(t, [...args, ...NETWORK])
+  const begin = (...args: string[]) => spawnMurmur(t, [...args, ...NETWORK], { isCold: true })
   const startA = () => begin('start', yaml, '--directory', join(folder, 'a'))
   const joinAs = (name: string, invitation: string) =>
     begin('join', invitation, '--data', text, '--directory', join(folder, name))

@@ -1,8 +1,7 @@
 import { join } from 'node:path'
 import { changedFiles, nearestTests, testsImporting } from '../support/changed-tests.ts'
-import { quickFiles } from '../support/quick-files.ts'
 import { shareProcesses } from '../support/sharing/share-processes.ts'
-import quick from './quick.config.js'
+import quick, { quickFiles } from './quick.config.js'
 
 const root = join(import.meta.dirname, '../..')
 const since = process.env.MURMUR_TEST_SINCE || 'HEAD'

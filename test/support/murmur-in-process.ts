@@ -4,6 +4,9 @@ import { runner } from '../../src/cli/commands/command.ts'
 import { createProgram } from '../../src/cli/program.ts'
 import { Interrupt } from '../../src/cli/terminal/interrupt.ts'
 import { Output } from '../../src/cli/terminal/output.ts'
+import { keepThreadsWarm } from './warm/warm-threads.ts'
+
+keepThreadsWarm()
 
 interface Printed {
   stdout: string

@@ -6,9 +6,14 @@ import type { ExecutionContext } from 'ava'
 import type { Recorded, TelemetryEvent } from '../../src/core/events/telemetry.ts'
 import { bundledSource } from './bundled-source.ts'
 import { GC_OPTIONS } from './gc-options.ts'
+import { findPool } from './warm/pool-protocol.ts'
+import { type CommandProcess, warmProcess } from './warm/warm-process.ts'
 
 const bin = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))
 const bundled = await bundledSource()
+
+/** How long a process that is still running after its test may take to stop. */
+const PATIENCE_MS = 2000
 
 interface Ended {
   /** Null when a signal ended it. */
@@ -29,7 +34,7 @@ interface Listening {
   invitations: string[]
 }
 
-/** A `murmur ... --json` process and what it prints, line by line. Killed when the test ends, whatever happens. */
+/** A `murmur ... --json` process and what it prints, line by line. Ended when the test ends, whatever happens. */
 export interface MurmurProcess {
   readonly ended: Promise<Ended>
   pid: number | undefined
@@ -46,6 +51,8 @@ export interface MurmurProcess {
 }
 
 export interface SpawnInit {
+  /** Whether the process itself is the subject, such as its memory or its end, so that it must be a new one. */
+  isCold?: boolean
   /** Code to run before murmur does, as a module. */
   preload?: string
   /** An installed `murmur` to run instead of this source. */
@@ -83,19 +90,40 @@ export const okWith =
 /** What Ctrl-C does, by the process itself. */
 export const INTERRUPT = `process.kill(process.pid, 'SIGINT')`
 
-export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: SpawnInit = {}): MurmurProcess {
-  const options = init.preload ? ['--import', `data:text/javascript,${encodeURIComponent(init.preload)}`] : []
-  const murmur = init.program ? [init.program] : [process.execPath, ...GC_OPTIONS, ...options, bin]
-  const [command, ...rest] = [...(init.via ?? []), ...murmur, ...args, '--json']
-  const child = spawn(command!, rest, {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    cwd: init.cwd,
-    env: { ...process.env, ...(!init.program && bundled), ...init.env },
-  })
+/** Starts any program in a new process. */
+export function coldProcess(
+  [program, ...args]: readonly string[],
+  cwd: string,
+  env: NodeJS.ProcessEnv,
+): CommandProcess {
+  const child = spawn(program!, args, { stdio: ['ignore', 'pipe', 'pipe'], cwd, env })
+  const { pid, stdout, stderr } = child
+  const closed = once(child, 'close').then(([code, signal]) => ({ code, signal }))
+  return { pid, stdout, stderr, kill: signal => child.kill(signal), closed }
+}
+
+/**
+ * Starts a command in a warm process, unless `init` asks for something that only a new one can give. It is ended with the test. The
+ * caller must read both of its streams.
+ */
+export function startMurmur(t: ExecutionContext, args: readonly string[], init: SpawnInit = {}): CommandProcess {
+  const { preload, program, via = [], isCold = Boolean(preload || program || via.length), cwd = process.cwd() } = init
+  const env = { ...process.env, ...(!program && bundled), ...init.env }
+  const options = preload ? ['--import', `data:text/javascript,${encodeURIComponent(preload)}`] : []
+  const murmur = program ? [program] : [process.execPath, ...GC_OPTIONS, ...options, bin]
+  const pool = isCold ? undefined : findPool()
+  const child = pool ? warmProcess(pool, { args, cwd, env }) : coldProcess([...via, ...murmur, ...args], cwd, env)
   t.teardown(async () => {
-    child.kill('SIGKILL')
-    await ended
+    // A warm process that ends in order can serve another command.
+    child.kill(pool ? 'SIGTERM' : 'SIGKILL')
+    using _impatience = setTimeout(() => child.kill('SIGKILL'), PATIENCE_MS)
+    await child.closed
   })
+  return child
+}
+
+export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: SpawnInit = {}): MurmurProcess {
+  const child = startMurmur(t, [...args, '--json'], init)
   const objects: Record<string, unknown>[] = []
   const listeners = new Set<() => void>()
   const lines = createInterface({ input: child.stdout }).on('line', line => {
@@ -107,9 +135,7 @@ export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: 
   child.stderr.setEncoding('utf8').on('data', text => {
     err += text
   })
-  const ended = Promise.all([once(child, 'close'), read]).then(
-    ([[code, signal]]): Ended => ({ code, signal, err, last: objects.at(-1) ?? {} }),
-  )
+  const ended = Promise.all([child.closed, read]).then(([end]): Ended => ({ ...end, err, last: objects.at(-1) ?? {} }))
   const find = <T>(look: () => T | undefined, what: string): Promise<T> =>
     new Promise((resolve, reject) => {
       const listener = () => {
@@ -128,7 +154,9 @@ export function spawnMurmur(t: ExecutionContext, args: readonly string[], init: 
     objects.filter(object => object.type === type) as unknown as EventOf<K>[]
   return {
     ended,
-    pid: child.pid,
+    get pid() {
+      return child.pid
+    },
     kill: signal => void child.kill(signal),
     object: accepts => find(() => objects.find(accepts), 'the object'),
     listening: () => find(() => objects.find(({ type }) => type === 'listening') as Listening | undefined, 'listening'),

@@ -1,17 +1,14 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { delimiter, join, resolve } from 'node:path'
+import { delimiter, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { type DeclareTest, needs } from './prerequisites.ts'
+import { coldPython, installed } from './python-path.ts'
 
-const { XDG_CACHE_HOME, MURMUR_TEST_PYTHON, MURMUR_TEST_LLAMA_CPP, PATH = '' } = process.env
+const { MURMUR_TEST_FORKING_PYTHON, MURMUR_TEST_LLAMA_CPP, PATH = '' } = process.env
 
-/** Where `.ci/references` installs. */
-const installed = join(XDG_CACHE_HOME || join(homedir(), '.cache'), 'murmuration-references', 'bin')
-
-/** An interpreter with torch, transformers, peft, tokenizers, ruff and mypy. */
-export const python: string = MURMUR_TEST_PYTHON || join(installed, 'python')
+/** Under test/suites/main.ts, its programs begin with torch, transformers and PEFT imported. */
+export const python: string = MURMUR_TEST_FORKING_PYTHON || coldPython
 
 /** The environment in which `--backend pytorch` runs this checkout's worker. */
 export const PYTORCH_ON_CPU = {
@@ -29,7 +26,7 @@ function missing(program: string, variable: string): string | undefined {
   return isFound ? undefined : `${program} is missing: run .ci/references, or set ${variable}`
 }
 
-const noPython = missing(python, 'MURMUR_TEST_PYTHON')
+const noPython = missing(coldPython, 'MURMUR_TEST_PYTHON')
 
 export const withPython: DeclareTest = needs(noPython)
 /** Needs Python too, which downloads the models. */

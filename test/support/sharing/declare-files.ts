@@ -1,3 +1,4 @@
+import { channel } from 'node:diagnostics_channel'
 import { registerHooks } from 'node:module'
 import test from 'ava'
 import { type CollectedTest, collected } from './collect-tests.ts'
@@ -11,8 +12,11 @@ export async function declareFiles(folder: URL, files: readonly string[]): Promi
   const hooks = registerHooks({
     resolve: (specifier, context, next) => next(specifier === 'ava' ? collector : specifier, context),
   })
+  // record-cost.ts charges what follows to this file.
+  const announce = (file: string): void => channel('murmur-test-file').publish(new URL(file, folder).href)
   const tests = new Map<string, CollectedTest[]>()
   for (const file of process.env.MURMUR_TEST_REVERSE ? files.toReversed() : files) {
+    announce(file)
     await import(new URL(file, folder).href)
     if (collected.length === 0) throw new Error(`No tests found in ${file}`)
     tests.set(file, collected.splice(0))
@@ -25,7 +29,10 @@ export async function declareFiles(folder: URL, files: readonly string[]): Promi
     // As in a process of its own, a file's serial tests come first.
     for (const { title, body, skip } of own.toSorted((a, b) => Number(b.serial) - Number(a.serial))) {
       const declare = skip ? test.serial.skip : test.serial
-      declare(`${prefix} › ${title}`, body)
+      declare(`${prefix} › ${title}`, t => {
+        announce(file)
+        return body(t)
+      })
     }
   }
 }
