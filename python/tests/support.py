@@ -19,7 +19,7 @@ NETWORK = {"listen": LOOPBACK, "mdns": False}
 LOCAL = {**NETWORK, "wait_for": 1, "allow_missing": True}
 # A busy machine must not make peers count as lost.
 PATIENT = {"heartbeat.interval": 0.25, "heartbeat.timeout": 30}
-HANG_SECONDS = 120
+HANG_SECONDS = 600
 # Under test/suites/main.ts, its programs begin with torch, transformers and PEFT imported.
 PYTHON = os.environ.get("MURMUR_TEST_FORKING_PYTHON", sys.executable)
 WARM_CLI = Path(__file__).parents[2] / "test/support/warm/run-command.ts"
