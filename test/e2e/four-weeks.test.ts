@@ -1,3 +1,4 @@
+// Tier: alone, because it takes longer than a whole quarter of the long tier.
 import { copyFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'

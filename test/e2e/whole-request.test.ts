@@ -1,3 +1,4 @@
+// Tier: alone, because its straggler gets a quarter of the processor time that other tests would leave it.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
