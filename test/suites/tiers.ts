@@ -11,7 +11,7 @@ export type Tier = (typeof TIERS)[number]
 
 /** The processor seconds from which a file leaves a tier for the next. */
 const QUICK_SECONDS = 12
-const USUAL_SECONDS = 40
+const USUAL_SECONDS = 30
 
 /** These need no network, Python or browser. That rules out WebGPU, whose software driver comes with Chromium. */
 const SELF_CONTAINED = /^test\/(unit|compliance)\/(?!.*webgpu)/
