@@ -15,6 +15,7 @@ def test_a_run_fails_if_its_local_tensors_cannot_be_saved_at_the_end():
     assert caught.value.exit_code == 31
 
 
+@pytest.mark.cold
 def test_a_loop_that_goes_far_beyond_its_steps_is_ended():
     models = network(), network()
     optimizers = [SGD(model.parameters(), lr=0.01) for model in models]
