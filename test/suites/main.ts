@@ -63,7 +63,7 @@ async function ava(files: readonly string[], ...flags: string[]): Promise<boolea
   return (await once(child, 'exit'))[0] === 0
 }
 
-/** Its output follows AVA's, so that their lines do not mix. */
+/** Runs pytest with its output in a log, so that its lines do not mix with AVA's. */
 async function pytest(files: readonly string[], log: number): Promise<boolean> {
   if (files.length === 0) return true
   // Most tests wait for a peer for part of their time, so more of them run at once than there are cores.
