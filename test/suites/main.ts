@@ -68,7 +68,8 @@ async function pytest(files: readonly string[], log: number): Promise<boolean> {
   if (files.length === 0) return true
   // Most tests wait for a peer for part of their time, so more of them run at once than there are cores.
   const workers = ['--numprocesses', `${Math.min(3, files.length)}`, '--dist', 'loadfile', '--no-loadscope-reorder']
-  const child = spawn(coldPython, ['-m', 'pytest', ...workers, ...files.map(file => join(ROOT, file))], {
+  const args = ['-m', 'pytest', '--disable-warnings', ...workers, ...files.map(file => join(ROOT, file))]
+  const child = spawn(coldPython, args, {
     cwd: join(ROOT, 'python'),
     env: { ...env, ...(await bundledSource()), NODE_COMPILE_CACHE: join(ROOT, 'node_modules/.cache/compiled') },
     stdio: ['ignore', log, log],
@@ -76,6 +77,7 @@ async function pytest(files: readonly string[], log: number): Promise<boolean> {
   return (await once(child, 'exit'))[0] === 0
 }
 
+const lastLine = (text: string): string => text.slice(text.lastIndexOf('\n', text.length - 2) + 1)
 const kindOf = (file: string) => (file.endsWith('.py') ? 'python' : tiers.alone.includes(file) ? 'alone' : 'node')
 const { python = [], alone = [], node = [] } = Object.groupBy(files, kindOf)
 if (python.length > 0 && !hasPython) {
@@ -86,7 +88,9 @@ const logPath = join(folder, 'pytest.log')
 const log = openSync(logPath, 'w')
 const results = await Promise.all([ava(node), pytest(python, log)])
 closeSync(log)
-await new Promise(written => process.stdout.write(readFileSync(logPath), written))
+// The log of a pytest that passed would push AVA's failures out of sight.
+const printed = readFileSync(logPath, 'utf8')
+await new Promise(written => process.stdout.write(results[1] ? lastLine(printed) : printed, written))
 results.push(await ava(alone, '--concurrency', '1'))
 
 const measured = readCosts(ledger)
