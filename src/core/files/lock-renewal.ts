@@ -41,6 +41,7 @@ setInterval(() => {
 
 const listeners = new Map<string, (code: string) => void>()
 const held = new Set<{ path: string; text: string }>()
+/** It stays for the next lock, because most are held for less time than a thread takes to start. */
 let thread: Worker | undefined
 
 /**
@@ -59,9 +60,6 @@ export function renewRegularly(path: string, text: string): () => void {
   return () => {
     held.delete(lock)
     thread?.postMessage(held)
-    if (held.size > 0) return
-    void thread?.terminate()
-    thread = undefined
   }
 }
 
