@@ -4,6 +4,7 @@ import { closeSync, openSync } from 'node:fs'
 import { connect, Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import v8 from 'node:v8'
 import type { Command } from './pool-protocol.ts'
 import { replaceEnvironment } from './replace-environment.ts'
 import { keepChildrenWarm, MURMUR } from './warm-children.ts'
@@ -44,6 +45,9 @@ const openHandles = (): number => process.getActiveResourcesInfo().filter(kind =
 
 keepThreadsWarm()
 keepChildrenWarm()
+// A long command tunes V8's collector. V8 would then reject all cached code, for every later command and thread.
+const { setFlagsFromString } = v8
+v8.setFlagsFromString = flag => (flag.includes('expose-gc') ? setFlagsFromString(flag) : undefined)
 // `main` ends the process when its command is over. It passes a code only after a crash, which still ends it.
 process.exit = (code => (code === undefined ? undefined : exit(code))) as typeof exit
 const { main }: typeof import('../../../src/cli/main.ts') = await import(
