@@ -4,7 +4,6 @@ import { dirname, resolve } from 'node:path'
 import { discard } from '../core/debug-log.ts'
 import { renameFile, temporaryPath } from '../core/files/replace-file.ts'
 import { failedTo, makeDirectory, storageError, syncDirectory } from '../core/files/storage.ts'
-import { rescueLinked } from './linked-models.ts'
 
 /**
  * Writes files that belong together, all or none. Each goes to a temporary file beside its place, and none replaces its
@@ -61,7 +60,6 @@ export class StagedFiles {
    * Puts the files in place. A rename can fail too, so former files are only set aside until the last has succeeded.
    */
   async #commit(): Promise<void> {
-    for (const path of this.#files.keys()) await rescueLinked(path)
     const moves: [from: string, to: string][] = []
     const former: string[] = []
     const move = async (from: string, to: string): Promise<void> => {

@@ -12,7 +12,9 @@ test('peers adapt one base: a machine fetches it once, and then only adapters tr
   const { folder, text, write } = await runFolder(t)
   const cacheOf = (machine: string) => ({ XDG_CACHE_HOME: join(folder, machine) })
   const modelsOf = (machine: string) =>
-    readdirSync(join(folder, machine, 'murmuration', 'models')).filter(name => name !== 'sources')
+    readdirSync(join(folder, machine, 'murmuration', 'models')).filter(
+      name => !['sources', 'conversions'].includes(name),
+    )
   const base = ggufFile(tinyLlama())
   writeFileSync(join(folder, 'base.gguf'), base)
   const settings = {

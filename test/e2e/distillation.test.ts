@@ -12,7 +12,9 @@ test('peers learn from a teacher together; the one that joins fetches its file',
   const { folder, text, write } = await runFolder(t)
   const cacheOf = (machine: string) => ({ XDG_CACHE_HOME: join(folder, machine) })
   const modelsOf = (machine: string) =>
-    readdirSync(join(folder, machine, 'murmuration', 'models')).filter(name => name !== 'sources')
+    readdirSync(join(folder, machine, 'murmuration', 'models')).filter(
+      name => !['sources', 'conversions'].includes(name),
+    )
   const content = ggufFile(tinyGpt2())
   writeFileSync(join(folder, 'teacher.gguf'), content)
   const yaml = await write('distil.yaml', { teacher: 'teacher.gguf', model: { ...sizes, layers: 1 } })

@@ -1,4 +1,5 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ModelConfig } from '../../src/compute/models/registry.ts'
 import { withGgufFile } from '../../src/pretrained/gguf/gguf-file.ts'
@@ -12,9 +13,9 @@ import { folderWith } from './data-files.ts'
 import { randomLanguageModel } from './random-language-model.ts'
 import { STOP, sentencePieceJson } from './tiny-model-folder.ts'
 
-/** A cache that links to models of any size. */
+/** A cache that makes a view of a model of any size, as on a file system with clones. */
 export const linkingCache = (directory = folderWith({})): ModelCache =>
-  new ModelCache(directory, undefined, { leastLinked: 1 })
+  new ModelCache(directory, undefined, { leastViewed: 1, clone: copyFile })
 
 /** Writes a Hugging Face folder of a random model. */
 export async function savedFolder(

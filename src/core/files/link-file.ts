@@ -1,36 +1,38 @@
-import { constants, copyFile, link, readdir, readlink, realpath, symlink } from 'node:fs/promises'
-import { basename, dirname, join, sep } from 'node:path'
+import { constants, copyFile, link, lstat, realpath, stat, symlink } from 'node:fs/promises'
+import { requireRoom } from './partial-file.ts'
 import { knownHash, rememberHash } from './remembered-hash.ts'
 import { replaceFile } from './replace-file.ts'
 
-const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE } = constants
+const { COPYFILE_EXCL, COPYFILE_FICLONE, COPYFILE_FICLONE_FORCE } = constants
+
+/** Copies a file without writing its content again. It fails on file systems that have no clones. */
+export const cloneFile = (source: string, target: string): Promise<void> =>
+  copyFile(source, target, COPYFILE_EXCL | COPYFILE_FICLONE_FORCE)
 
 /**
- * Gives a file's content a new name without writing it again, in the safest way that the file system allows. A clone
- * survives whatever happens to the source, a hard link all but a write in place, and a symbolic link nothing. Where
- * there are no links at all, the file is copied.
- * @returns whether the link is symbolic
+ * Gives a file's content a new name, in the safest way that needs no copy. A write into the source still destroys all
+ * but a clone, so use it only for files that can be fetched again.
  */
-export async function linkFile(source: string, target: string): Promise<boolean> {
+export async function linkFile(source: string, target: string): Promise<void> {
   const real = await realpath(source)
   const hash = await knownHash(real)
   // Each failure only means that the file system lacks this way. The last one reports any other cause.
-  const isSymbolic = await copyFile(real, target, COPYFILE_EXCL | COPYFILE_FICLONE_FORCE)
+  await cloneFile(real, target)
     .catch(() => link(real, target))
-    .catch(() => symlink(real, target).then(() => true))
+    .catch(() => symlink(real, target))
     .catch(() => copyFile(real, target, COPYFILE_EXCL))
   // A hard link changes the source's ctime, after which it would be hashed again.
   if (hash) await rememberHash(real, hash)
-  return isSymbolic === true
 }
 
-/** Turns the symbolic links below `folder` into copies, if replacing or removing `path` would take their content away. */
-export async function detachLinks(folder: string, path: string): Promise<void> {
-  // A folder that cannot be listed, such as a cache that was never used, has no links that anyone could follow.
-  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])
-  for (const entry of entries.filter(each => each.isSymbolicLink())) {
-    const name = join(entry.parentPath, entry.name)
-    const [source, lost] = [await readlink(name), join(await realpath(dirname(path)), basename(path))]
-    if (source === lost || source.startsWith(lost + sep)) await replaceFile(name, copy => copyFile(source, copy))
-  }
+/** Whether a file shares its content with another name. What cannot be looked at does not. */
+export async function isLink(path: string): Promise<boolean> {
+  const stats = await lstat(path).catch(() => undefined)
+  return stats !== undefined && (stats.isSymbolicLink() || stats.nlink > 1)
+}
+
+/** Replaces a link by a copy. */
+export async function detachLink(path: string): Promise<void> {
+  await requireRoom(path, (await stat(path)).size)
+  await replaceFile(path, copy => copyFile(path, copy, COPYFILE_FICLONE))
 }

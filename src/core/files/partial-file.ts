@@ -61,24 +61,28 @@ export class PartialFile implements Received, AsyncDisposable {
     await this.#file.sync()
   }
 
-  /**
-   * Checks that the disk has room for a file of this size. Call it before downloading a large file.
-   * @param variable the environment variable that moves the file's folder
-   * @throws MurmurError `STORAGE_FAILED`
-   */
-  async requireRoom(bytes: number, variable = 'XDG_CACHE_HOME'): Promise<void> {
-    const { bavail, bsize } = await statfs(this.#path)
-    const needed = bytes - this.#length
-    const free = bavail * bsize
-    if (needed <= free) return
-    throw new MurmurError({
-      code: 'STORAGE_FAILED',
-      message: `The model needs ${prettyBytes(needed)} more in ${dirname(this.#path)}, and ${prettyBytes(free)} are free: free some space, or set ${variable} to a folder on another disk`,
-      details: { path: this.#path, needed, free },
-    })
+  /** Checks that the disk has room for a file of this size. Call it before downloading a large file. */
+  async requireRoom(bytes: number, variable?: string): Promise<void> {
+    await requireRoom(this.#path, bytes - this.#length, variable)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#file.close()
   }
+}
+
+/**
+ * Checks that a file's folder has room for so many more bytes.
+ * @param variable the environment variable that moves the folder
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+export async function requireRoom(path: string, needed: number, variable = 'XDG_CACHE_HOME'): Promise<void> {
+  const { bavail, bsize } = await statfs(dirname(path))
+  const free = bavail * bsize
+  if (needed <= free) return
+  throw new MurmurError({
+    code: 'STORAGE_FAILED',
+    message: `The model needs ${prettyBytes(needed)} more in ${dirname(path)}, and ${prettyBytes(free)} are free: free some space, or set ${variable} to a folder on another disk`,
+    details: { path, needed, free },
+  })
 }

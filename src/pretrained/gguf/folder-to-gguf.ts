@@ -14,7 +14,7 @@ import { padding } from './header-bytes.ts'
 import { type PlannedTensor, planStreamedGguf } from './plan-gguf.ts'
 import { exactTokenMetadata } from './token-metadata.ts'
 import { encodedTensor } from './write-gguf.ts'
-import { writePieces } from './write-pieces.ts'
+import { copyPieces } from './write-pieces.ts'
 
 /**
  * Writes the `folderPieces` as one file.
@@ -27,8 +27,7 @@ export async function folderToGguf(
   reader?: FolderReader,
 ): Promise<void> {
   const pieces = await folderPieces(folder, signal, reader)
-  const write = async (temporary: string): Promise<void> =>
-    void (await writePieces(temporary, pieces, Infinity, signal))
+  const write = async (temporary: string): Promise<void> => void (await copyPieces(temporary, pieces, signal))
   await replaceFile(path, write).catch(failedTo('write', path))
 }
 

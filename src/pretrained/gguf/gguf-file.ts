@@ -125,7 +125,7 @@ export async function indexGguf(
   })
 }
 
-export async function hashOf(file: ReadableFile, path: string, signal?: AbortSignal): Promise<string> {
+async function hashOf(file: ReadableFile, path: string, signal?: AbortSignal): Promise<string> {
   const hash = startSha256()
   for await (const chunk of fileChunks(file, path, signal)) hash.update(chunk)
   return hash.hex()

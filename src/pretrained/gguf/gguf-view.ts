@@ -8,9 +8,9 @@ import { readOptional } from '../../core/files/stored-json.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 
-// Runs know a base as one GGUF file, but nearly all bytes of that file already lie in the user's own files. A *view* lists
+// Runs know a base as one GGUF file, but nearly all bytes of that file already lie in the model's own files. A *view* lists
 // where, and so stands for the file without being a copy. It names no paths: its files are numbered, in a folder beside it.
-// File 0 holds the header and whatever had to be converted, and the others are links to the user's.
+// File 0 holds the header and whatever had to be converted, and the others are clones of a user's files, or links to the Hub's.
 
 export const VIEW_EXTENSION = '.gguf-view'
 
@@ -27,7 +27,7 @@ const rangeSchema = z.object({
 /** Some bytes of one of a view's files. The GGUF file is the concatenation of all ranges. */
 export type ViewRange = z.output<typeof rangeSchema>
 
-/** A range of a user's file that belongs into a GGUF file. */
+/** A range of a model's file that belongs into a GGUF file. */
 export interface SourceRange extends Omit<ViewRange, 'file'> {
   path: string
   /** Throws if these bytes of the range are not acceptable. It sees each byte once, in whole values. */

@@ -4,7 +4,6 @@ import type { StoredRows } from '../../compute/weights/row-order.ts'
 import { freeBytes, rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { replaceFile } from '../../core/files/replace-file.ts'
 import { failedTo } from '../../core/files/storage.ts'
-import { rescueLinked } from '../linked-models.ts'
 import type { StagedFiles } from '../staged-files.ts'
 import { padding } from './header-bytes.ts'
 import type { PlannedGguf, PlannedTensor } from './plan-gguf.ts'
@@ -28,7 +27,6 @@ export async function writeGguf(
     }
     await file.sync()
   }
-  if (!staged) await rescueLinked(path)
   await (staged ? staged.write(path, write) : replaceFile(path, write)).catch(failedTo('write', path))
 }
 

@@ -10,7 +10,8 @@ import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { ModelUse } from '../checkpoint/model-audience.ts'
 import type { OpenedLanguageModel } from '../model/open-language-model.ts'
 import { describeBase } from '../model-files/cached-model-path.ts'
-import { modelHash } from '../model-files/converted-folder.ts'
+import { convertedFolder, modelHash } from '../model-files/converted-folder.ts'
+import { ModelCache } from '../model-files/model-cache.ts'
 import { type OpenedAdapter, openAdapter } from './open-adapter.ts'
 import { storedSitePrompt } from './stored-system-message.ts'
 import { promptWarning, trainedChat } from './trained-chat.ts'
@@ -41,7 +42,9 @@ export async function openAdapters(
     const { name, changes, ...run } = await openAdapter(place, { ...base, sha256: current, hashOf }, onProblem, use)
     // The conversion of the folder that the run pins may have other tokens.
     const pinned = run.specification.base
-    const own = pinned && pinned.sha256 !== current ? await describeBase(pinned) : base
+    const isOther = pinned && pinned.sha256 !== current
+    if (isOther) await convertedFolder(base.path, new ModelCache(), { signal }, [pinned.sha256])
+    const own = isOther ? await describeBase(pinned) : base
     return {
       name,
       round: run.specification.round ?? 1,

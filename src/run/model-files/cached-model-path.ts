@@ -8,7 +8,7 @@ import { parseHubName } from '../../pretrained/hub/hub-name.ts'
 import type { DescribedModel } from '../../pretrained/load-model.ts'
 import type { BaseFile, ModelFile } from '../specification/model-file-settings.ts'
 import { ModelCache } from './model-cache.ts'
-import { requireUnlinked } from './model-sources.ts'
+import { requireUnlinked, secureModel } from './model-sources.ts'
 
 /**
  * Returns the path at which this machine has a model that a run names: in its cache, or where the run found it.
@@ -17,8 +17,9 @@ import { requireUnlinked } from './model-sources.ts'
 export async function cachedModelPath(model: BaseFile, cache = new ModelCache()): Promise<string> {
   const { file, sha256, bytes } = model
   const path = resolve(file)
-  const found = (await cache.find(model)) ?? ((await isSame(path, model)) ? path : undefined)
-  if (found) return found
+  const found = await cache.find(model)
+  if (found) return await secureModel(cache, model).then(() => found)
+  if (await isSame(path, model)) return path
   await requireUnlinked(cache, model)
   const remedy =
     file.endsWith('.gguf') && !parseHubName(file)?.file ? `put it at ${path}` : 'start a run with it on this machine'

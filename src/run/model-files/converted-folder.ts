@@ -10,22 +10,26 @@ import { fingerprint } from '../../pretrained/fingerprint.ts'
 import { folderPieces } from '../../pretrained/gguf/folder-to-gguf.ts'
 import { hashGguf, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
 import type { GgufPiece } from '../../pretrained/gguf/gguf-view.ts'
-import { type WrittenPieces, writePieces } from '../../pretrained/gguf/write-pieces.ts'
+import { hashPieces, type WrittenPieces } from '../../pretrained/gguf/write-pieces.ts'
 import { FOLDER_READER, folderName, isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
-import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { FIRST_READER } from '../migrations/model-folder.ts'
-import { type FileContent, ModelCache } from './model-cache.ts'
+import { changedMeanwhile, type FileContent, ModelCache, type StoreInit } from './model-cache.ts'
+
+interface ConvertInit extends StoreInit {
+  /** Whether only the hash is wanted, so that the model need not enter the cache. @default false */
+  onlyHashes?: boolean
+}
 
 /**
  * Stores a transformers folder as a lossless GGUF file in the cache, so that hashing, transfer and adapters know one
- * kind of file. A large one is only a view of the folder's files. It is converted again only if one of its files has changed.
+ * kind of file. It is converted again only if one of its files has changed.
  * @param pinned the hashes that stored runs name. A conversion that gives one of them is preferred.
  * @throws MurmurError see `folderPieces` and `madeOnce`
  */
 export async function convertedFolder(
   folder: string,
   cache: ModelCache,
-  init: FetchInit,
+  init: ConvertInit,
   pinned: readonly string[] = [],
 ): Promise<FileContent> {
   const task = `converting ${folderName(folder)} to GGUF, once`
@@ -45,12 +49,13 @@ export async function convertedFolder(
 }
 
 /**
- * Stores the files of a split GGUF model in the cache, as the one that they were cut from.
+ * Stores a GGUF model in the cache. The files of a split one become the one that they were cut from.
  * @throws MurmurError see `withGgufFile` and `madeOnce`
  */
-export async function mergedSplits(path: string, cache: ModelCache, init: FetchInit): Promise<FileContent> {
-  const pieces = (): Promise<readonly GgufPiece[]> => withGgufFile(path, async file => file.pieces!)
-  const task = `reading ${basename(path)} and its other parts, once`
+export async function storedGguf(path: string, cache: ModelCache, init: StoreInit): Promise<FileContent> {
+  const pieces = (): Promise<readonly GgufPiece[]> =>
+    withGgufFile(path, async file => file.pieces ?? [{ path, begin: 0, length: (await file.stat()).size }])
+  const task = `reading ${basename(path)}, once`
   return await conversion({ path, task, cacheKey: files => ({ splits: files }), pieces }, cache, init).make()
 }
 
@@ -67,9 +72,9 @@ interface Convertible {
 function conversion(
   { path, task, cacheKey, pieces }: Convertible,
   cache: ModelCache,
-  init: FetchInit,
+  init: ConvertInit,
 ): { find(): Promise<FileContent | undefined>; make(): Promise<FileContent> } {
-  const { signal, onProgress } = init
+  const { signal, onProgress, onlyHashes, isFetchable } = init
   // A hard link changes a file's fingerprint, so the note moves when a view is made.
   const currentNote = async (): Promise<string> => cache.notePath('conversions', cacheKey(await fingerprint(path)))
   const report = () => onProgress?.({ task })
@@ -79,19 +84,27 @@ function conversion(
     const text = checkTag('conversion', note, await readFile(note, 'utf8').catch(() => ''))
     const [, sha256, bytes] = /^([0-9a-f]{64}) (\d+)\n$/.exec(text) ?? []
     const content = sha256 === undefined ? undefined : { sha256, bytes: Number(bytes) }
-    return content && (await cache.find(content, signal)) ? content : undefined
+    return content && (onlyHashes || (await cache.find(content, signal))) ? content : undefined
   }
-  const write = async (file: string): Promise<WrittenPieces> =>
-    await writePieces(file, await pieces(), cache.leastLinked, signal)
+  const hash = async (): Promise<FileContent> => await hashPieces(await pieces(), signal)
+  const write = async (file: string): Promise<WrittenPieces | FileContent> =>
+    await cache.write(file, await pieces(), init).catch(async (error: unknown) => {
+      // Files that were only touched or moved need no room, since the cache has their content.
+      const content = isErrorCode(error, 'STORAGE_FAILED') && (await hash())
+      if (content && (await cache.find(content, signal))) return content
+      throw error
+    })
   const convert = async (note: string): Promise<FileContent> => {
     report()
     const file = `${note}.gguf`
     try {
-      const written = await write(file)
+      const made: WrittenPieces | FileContent = onlyHashes ? await hash() : await write(file)
+      const { sha256, bytes } = made
       collectGarbage() // or the buffers would count against the memory of the training that follows
       const isUnchanged = (await currentNote()) === note
-      await cache.adopt(written, init)
-      const { sha256, bytes } = written
+      // A copy could hold parts of two models. The Hub's files change only their times, when they get a link.
+      if (!onlyHashes && !isUnchanged && !isFetchable) throw changedMeanwhile(path)
+      if ('path' in made) await cache.adopt(made, init)
       if (isUnchanged) await writeFile(await currentNote(), `${sha256} ${bytes}\n`)
       return { sha256, bytes }
     } catch (error) {
@@ -109,11 +122,12 @@ function conversion(
 
 /**
  * Returns the SHA-256 by which runs and peers know a model: that of its file, or of what its folder is converted to.
+ * The model does not enter the cache.
  * @param pinned see `convertedFolder`
  */
 export async function modelHash(path: string, signal: AbortSignal, pinned?: string): Promise<string> {
   if ((await stat(path)).isFile()) return (await hashGguf(path, signal)).sha256
   if (await isModelFolder(path))
-    return (await convertedFolder(path, new ModelCache(), { signal }, pinned ? [pinned] : [])).sha256
+    return (await convertedFolder(path, new ModelCache(), { signal, onlyHashes: true }, pinned ? [pinned] : [])).sha256
   throw usage(`Expected a GGUF file or a folder with config.json, got ${path}`)
 }

@@ -5,7 +5,7 @@ import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { isStoredRound, requireLatest } from '../checkpoint/continued-run.ts'
 import { ModelCache } from './model-cache.ts'
-import { readSources } from './model-sources.ts'
+import { readSources, secureModel } from './model-sources.ts'
 
 /**
  * Returns the path of a model that the user names, ready to be opened: a Hub model is downloaded, and the base of the
@@ -32,7 +32,8 @@ const roundHint = (path: string): string =>
 async function restoreBase(directory: string, init: FetchInit): Promise<void> {
   const { base } = await readSources(directory)
   const cache = new ModelCache()
-  if (!base || (await cache.find(base, init.signal))) return
+  if (!base) return
+  if (await cache.find(base, init.signal)) return await secureModel(cache, base, init)
   const { cacheModel } = await import('./identify-models.ts')
   await cacheModel(base, cache, init).catch((error: unknown) => {
     if (!(error instanceof MurmurError) || init.signal.aborted) throw error

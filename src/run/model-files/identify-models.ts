@@ -1,9 +1,10 @@
 import { stat } from 'node:fs/promises'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Division } from '../../core/model/shard-layout.ts'
-import { hashGguf, isOneFile, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
+import { isOneFile, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { isSplit } from '../../pretrained/gguf/split-gguf.ts'
+import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
 import { hubHint, locateModel, ownerHint } from '../../pretrained/locate-model.ts'
@@ -13,9 +14,9 @@ import { divisionOf } from '../specification/division.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { withIndex } from './base-index.ts'
-import { convertedFolder, mergedSplits } from './converted-folder.ts'
-import type { FileContent, ModelCache } from './model-cache.ts'
-import { noteSource, requireUnlinked } from './model-sources.ts'
+import { convertedFolder, storedGguf } from './converted-folder.ts'
+import type { FileContent, ModelCache, StoreInit } from './model-cache.ts'
+import { noteSource, requireUnlinked, secureModel } from './model-sources.ts'
 
 /**
  * Returns the specification with the hashes and sizes of the models that it names, which enter the run's id. The files
@@ -67,12 +68,15 @@ export async function cacheModel(
 ): Promise<FileContent> {
   const { sha256 } = named
   const kept = sha256 === '' ? undefined : await cache.find(named, init.signal)
-  if (kept) return { sha256, bytes: await withGgufFile(kept, async file => (await file.stat()).size) }
-  return await cacheSource(named, cache, init).catch(async (error: unknown) => {
-    if (isErrorCode(error, 'MODEL_MISSING') || isErrorCode(error, 'MODEL_MISMATCH'))
-      await requireUnlinked(cache, named, named.source)
-    throw error
-  })
+  const content = kept
+    ? { sha256, bytes: await withGgufFile(kept, async file => (await file.stat()).size) }
+    : await cacheSource(named, cache, init).catch(async (error: unknown) => {
+        if (isErrorCode(error, 'MODEL_MISSING') || isErrorCode(error, 'MODEL_MISMATCH'))
+          await requireUnlinked(cache, named, named.source)
+        throw error
+      })
+  await secureModel(cache, { file: named.file, ...content }, init)
+  return content
 }
 
 async function cacheSource(
@@ -84,9 +88,10 @@ async function cacheSource(
   const { path, source } = await locateModel(named.source ?? file, init, directory)
   const folder = await modelFolderOf(path)
   if (folder && division) await requireStages(folder, division, init)
+  const storing = { ...init, isFetchable: hasHubPrefix(source) }
   const content = folder
-    ? await convertedFolder(folder, cache, init, expected ? [expected] : pinned)
-    : await ggufContent(path, file, cache, init)
+    ? await convertedFolder(folder, cache, storing, expected ? [expected] : pinned)
+    : await ggufContent(path, file, cache, storing)
   if (expected !== '' && expected !== content.sha256) {
     throw new MurmurError({
       code: 'MODEL_MISMATCH',
@@ -94,17 +99,16 @@ async function cacheSource(
       details: { path, expected, found: content.sha256 },
     })
   }
-  if (!folder && isOneFile(path)) await cache.add(path, content.sha256, init)
   await noteSource(cache, { file, ...content, source })
   return content
 }
 
 /**
- * Returns the hash and size of a GGUF file. A split one also enters the cache.
+ * Brings a GGUF file into the cache.
  * @param given the path as the user wrote it
  * @throws MurmurError if it is no GGUF file
  */
-async function ggufContent(path: string, given: string, cache: ModelCache, init: FetchInit): Promise<FileContent> {
+async function ggufContent(path: string, given: string, cache: ModelCache, init: StoreInit): Promise<FileContent> {
   const stats = await stat(path).catch(() => undefined) // reported as missing below
   if (!stats)
     throw new MurmurError({
@@ -112,8 +116,8 @@ async function ggufContent(path: string, given: string, cache: ModelCache, init:
       message: `There is no model ${path}${hubHint(given) || ownerHint(given)}`,
       details: { path },
     })
-  if (stats.isFile() && isSplit(path)) return await mergedSplits(path, cache, init)
-  if (stats.isFile() && isOneFile(path) && (await isGguf(path))) return await hashGguf(path, init.signal)
+  if (stats.isFile() && (isSplit(path) || (isOneFile(path) && (await isGguf(path)))))
+    return await storedGguf(path, cache, init)
   throw invalidModel(
     path,
     'expected a GGUF file or a folder with config.json, which `murmur export` can write from a run',

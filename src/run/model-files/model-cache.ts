@@ -1,26 +1,29 @@
-import { constants, copyFile, lstat, rm, stat } from 'node:fs/promises'
+import { readdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { sha256Of } from '../../core/bytes/sha256.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import { privateCache } from '../../core/files/cache-directory.ts'
-import { linkFile } from '../../core/files/link-file.ts'
+import { cloneFile, detachLink, isLink, linkFile } from '../../core/files/link-file.ts'
 import { madeOnce } from '../../core/files/made-once.ts'
-import { knownHash, rememberedHash, rememberHash } from '../../core/files/remembered-hash.ts'
-import { renameFile, replaceFile } from '../../core/files/replace-file.ts'
+import { requireRoom } from '../../core/files/partial-file.ts'
+import { rememberedHash, rememberHash } from '../../core/files/remembered-hash.ts'
+import { renameFile } from '../../core/files/replace-file.ts'
 import { failedTo } from '../../core/files/storage.ts'
 import { type Clock, systemClock } from '../../core/time/clock.ts'
 import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { INDEX_EXTENSION, SHARD_EXTENSION } from '../../pretrained/gguf/gguf-shards.ts'
-import { VIEW_EXTENSION } from '../../pretrained/gguf/gguf-view.ts'
-import type { WrittenPieces } from '../../pretrained/gguf/write-pieces.ts'
+import { type GgufPiece, VIEW_EXTENSION, viewFolder } from '../../pretrained/gguf/gguf-view.ts'
+import { copyPieces, isRange, viewPieces, type WrittenPieces } from '../../pretrained/gguf/write-pieces.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
-import { MODELS_FOLDER } from '../../pretrained/linked-models.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import { removeView, storeView } from './store-view.ts'
 
 /** The hash and size that identify a file's content. */
 export type FileContent = Pick<ModelFile, 'sha256' | 'bytes'>
+
+export const changedMeanwhile = (source: string): Error =>
+  invalidModel(source, 'it changed while it was being read: start again')
 
 /** How a missing file is made. */
 export interface MakeFile {
@@ -30,31 +33,37 @@ export interface MakeFile {
   onWaiting?(process: number | undefined): void
 }
 
+export interface StoreInit extends FetchInit {
+  /** Whether the model can be fetched again. Only then may the cache link to its files. @default false */
+  isFetchable?: boolean
+}
+
 export interface ModelCacheInit {
   extension?: string
-  /**
-   * The bytes from which a user's model is linked to. A smaller one is copied, which takes a moment and is safe from
-   * every change. @default 64 MiB
-   */
-  leastLinked?: number
+  /** The bytes from which a model may become a view. Copying a smaller one takes a moment. @default 64 MiB */
+  leastViewed?: number
+  /** @default the file system's clones */
+  clone?: typeof cloneFile
 }
 
 /**
- * Stores model files under their hashes, once for all runs of this machine. A fetched model is a plain file. The user's
- * own is a link to its GGUF file, or a view of its folder.
+ * Stores model files under their hashes, once for all runs of this machine. Each is a plain file, or a view of clones or
+ * of links to the Hub's files, so nothing that happens to a user's own files reaches it.
  */
 export class ModelCache {
-  readonly leastLinked: number
+  readonly #leastViewed: number
+  readonly #clone: typeof cloneFile
   readonly #directory: string
   readonly #clock: Clock
   readonly #extension: string
 
   constructor(
-    directory = privateCache(MODELS_FOLDER),
+    directory = privateCache('models'),
     clock: Clock = systemClock,
-    { extension = '.gguf', leastLinked = 2 ** 26 }: ModelCacheInit = {},
+    { extension = '.gguf', leastViewed = 2 ** 26, clone = cloneFile }: ModelCacheInit = {},
   ) {
-    this.leastLinked = leastLinked
+    this.#leastViewed = leastViewed
+    this.#clone = clone
     this.#directory = directory
     this.#clock = clock
     this.#extension = extension
@@ -91,68 +100,70 @@ export class ModelCache {
     return found?.sha256 === sha256 && (bytes === 0 || found.bytes === bytes) ? path : undefined
   }
 
-  /** Whether the cache has this model only by links to the user's files, which may have changed. */
-  async isLinked({ sha256 }: FileContent): Promise<boolean> {
-    // What cannot be looked at counts as absent.
-    const [file, view] = await Promise.all(
-      [this.#pathOf(sha256), this.#viewOf(sha256)].map(path => lstat(path).catch(() => undefined)),
-    )
-    return file ? file.isSymbolicLink() || file.nlink > 1 : view !== undefined
+  /** Returns the cache's files of this model that are only links to files elsewhere. */
+  async links({ sha256 }: FileContent): Promise<string[]> {
+    const folder = viewFolder(this.#viewOf(sha256))
+    const names = await readdir(folder).catch(() => []) // a plain file has no such folder
+    const links: string[] = []
+    for (const path of [this.#pathOf(sha256), ...names.map(name => join(folder, name))])
+      if (await isLink(path)) links.push(path)
+    return links
   }
 
   /**
-   * Brings a single file of this user into the cache.
-   * @throws MurmurError `STORAGE_FAILED`, `TIMED_OUT`; `CHECKPOINT_INVALID` if it does not have this hash any more
+   * Turns a model's links into copies at the same paths, which running peers go on reading.
+   * @throws MurmurError `STORAGE_FAILED`, `TIMED_OUT`
    */
-  async add(file: string, sha256: string, init: FetchInit): Promise<void> {
-    const path = this.#pathOf(sha256)
-    await this.#store(sha256, file, init, async () => {
-      const isSmall = (await stat(file)).size < this.leastLinked
-      let isSymbolic = false
-      let isKnown = false
-      // A link must never have the name of an unfinished download, to which the next attempt would write.
-      await replaceFile(path, async temporary => {
-        if (isSmall) await copyFile(file, temporary, constants.COPYFILE_FICLONE)
-        else isSymbolic = await linkFile(file, temporary)
-        // Renaming a hard link changes the source's ctime once more, so its hash is looked up before.
-        isKnown = (await knownHash(file)) === sha256
-      })
-      if (isKnown) for (const name of [file, path]) await rememberHash(name, sha256)
-      await rm(`${path}.partial`, { force: true })
-      return isSymbolic
-    })
+  async detach(content: FileContent, signal?: AbortSignal): Promise<void> {
+    const path = this.#pathOf(content.sha256)
+    const find = async (): Promise<string | undefined> => ((await this.links(content)).length === 0 ? path : undefined)
+    const make = async (): Promise<string> => {
+      for (const link of await this.links(content)) await detachLink(link).catch(failedTo('copy the model to', link))
+      return path
+    }
+    await madeOnce(this.#clock, { path, find, make }, signal)
+  }
+
+  /**
+   * Writes what the cache needs of a model to a path inside it, for `adopt`.
+   * @throws MurmurError `STORAGE_FAILED`; see `hashPieces`
+   */
+  async write(path: string, pieces: readonly GgufPiece[], { signal, isFetchable }: StoreInit): Promise<WrittenPieces> {
+    const ranges = pieces.filter(isRange)
+    const bytes = ranges.reduce((sum, { length }) => sum + length, 0)
+    if (bytes >= this.#leastViewed && (isFetchable || (await this.#canClone(ranges, path))))
+      return await viewPieces(path, pieces, signal)
+    await requireRoom(path, bytes)
+    return await copyPieces(path, pieces, signal)
+  }
+
+  /** Tries to clone each file to a path. Only that tells whether their file systems can. */
+  async #canClone(files: readonly { path: string }[], target: string): Promise<boolean> {
+    for (const source of new Set(files.map(({ path }) => path))) {
+      await rm(target, { force: true })
+      if (await this.#clone(source, target).catch(() => true)) return false
+    }
+    await rm(target)
+    return true
   }
 
   /**
    * Moves pieces that were written inside the cache to their place, unless the cache has their content already.
-   * @throws MurmurError see `add`
+   * @throws MurmurError `STORAGE_FAILED`, `TIMED_OUT`; `CHECKPOINT_INVALID` if their sources have changed
    */
-  async adopt(written: WrittenPieces, init: FetchInit): Promise<void> {
+  async adopt(written: WrittenPieces, { signal, isFetchable }: StoreInit): Promise<void> {
     const { sha256, sources } = written
-    await this.#store(sha256, dirname(sources[0] ?? written.path), init, async () => {
-      if (sources.length === 0) {
-        await this.#place(written.path, sha256)
-        return false
-      }
-      await rm(this.#pathOf(sha256), { force: true })
-      return await storeView(this.#viewOf(sha256), written)
-    })
-  }
-
-  /** @param store puts the content in place, and tells whether only symbolic links lead to it */
-  async #store(sha256: string, source: string, init: FetchInit, store: () => Promise<boolean>): Promise<void> {
     const path = this.#pathOf(sha256)
-    const find = (): Promise<string | undefined> => this.find({ sha256, bytes: 0 }, init.signal)
+    const find = (): Promise<string | undefined> => this.find(written, signal)
     const make = async (): Promise<string> => {
-      if (await store().catch(failedTo('write the model', path)))
-        init.onWarning?.(
-          `The cache ${this.#directory} can hold no hard link to ${source}: leave that in place and unchanged while runs need it`,
-        )
+      for (const stale of [path, `${path}.partial`]) await rm(stale, { force: true })
+      if (sources.length === 0) return await this.#place(written.path, sha256)
+      await storeView(this.#viewOf(sha256), written, isFetchable ? linkFile : this.#clone)
       const found = await find()
       if (found) return found
-      throw invalidModel(source, 'it changed while it was being read: start again')
+      throw changedMeanwhile(dirname(sources[0]!))
     }
-    await madeOnce(this.#clock, { path, find, make }, init.signal)
+    await madeOnce(this.#clock, { path, find, make: () => make().catch(failedTo('write the model', path)) }, signal)
   }
 
   /**

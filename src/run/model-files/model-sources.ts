@@ -1,10 +1,12 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
-import { MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { makeDirectory, storageError } from '../../core/files/storage.ts'
 import { readOptional, writeStored } from '../../core/files/stored-json.ts'
 import { checkTag } from '../../core/stored-formats.ts'
+import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'
+import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type ModelFile, modelFileSettings } from '../specification/model-file-settings.ts'
 import type { ModelCache } from './model-cache.ts'
 
@@ -58,13 +60,26 @@ export async function readSources(directory: string): Promise<ModelSources> {
 }
 
 /**
+ * Turns the cache's links into copies, unless this model can be fetched again. Call it for each model that is found there.
+ * @throws MurmurError `TIMED_OUT`; the signal's reason
+ */
+export async function secureModel(cache: ModelCache, model: ModelFile, init: Partial<FetchInit> = {}): Promise<void> {
+  if (hasHubPrefix(await notedSource(cache, model))) return
+  await cache.detach(model, init.signal).catch((error: unknown) => {
+    // The links still work, so a full or read-only cache must not keep a run from opening.
+    if (!isErrorCode(error, 'STORAGE_FAILED')) throw error
+    init.onWarning?.(`Leave ${model.file} unchanged until the cache can copy it. ${(error as MurmurError).message}`)
+  })
+}
+
+/**
  * Names the cause if the cache cannot find a model because it had only links to the user's files.
  * @param tried the source that was just tried in vain. Any other than the linked one has an error of its own.
  * @throws MurmurError `MODEL_MISSING`
  */
 export async function requireUnlinked(cache: ModelCache, model: ModelFile, tried?: string): Promise<void> {
   const { file, sha256, bytes } = model
-  if (sha256 === '' || !(await cache.isLinked(model))) return
+  if (sha256 === '' || (await cache.links(model)).length === 0) return
   const source = (await notedSource(cache, model)) || file
   if (tried !== undefined && tried !== source && tried !== file) return
   throw new MurmurError({

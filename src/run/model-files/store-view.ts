@@ -1,5 +1,4 @@
 import { mkdir, rm } from 'node:fs/promises'
-import { linkFile } from '../../core/files/link-file.ts'
 import { rememberHash, stampOf } from '../../core/files/remembered-hash.ts'
 import { renameFile } from '../../core/files/replace-file.ts'
 import { writeStored } from '../../core/files/stored-json.ts'
@@ -8,21 +7,20 @@ import type { WrittenPieces } from '../../pretrained/gguf/write-pieces.ts'
 
 /**
  * Makes a view of written pieces, in place of any that is there. Its list comes last, so a view is whole or absent.
- * @returns whether only a symbolic link leads to one of its sources
+ * @param share gives a source its name in the view
  */
 export async function storeView(
   view: string,
   { path, sources, stamp, ranges, sha256 }: WrittenPieces,
-): Promise<boolean> {
+  share: (source: string, target: string) => Promise<void>,
+): Promise<void> {
   await removeView(view)
   await mkdir(viewFolder(view))
   await renameFile(path, viewFile(view, 0))
   const isUnchanged = (await stampOf(sources)) === stamp
-  let isSymbolic = false
-  for (const [i, source] of sources.entries()) if (await linkFile(source, viewFile(view, i + 1))) isSymbolic = true
+  for (const [i, source] of sources.entries()) await share(source, viewFile(view, i + 1))
   await writeStored('view', view, { ranges })
   if (isUnchanged) await rememberHash(view, sha256, viewFiles(view, ranges))
-  return isSymbolic
 }
 
 export async function removeView(view: string): Promise<void> {

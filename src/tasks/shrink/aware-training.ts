@@ -8,14 +8,12 @@ import { tensorOf } from '../../compute/models/model-memory.ts'
 import { sha256Of } from '../../core/bytes/sha256.ts'
 import { makeDirectory } from '../../core/files/storage.ts'
 import { rootMeanSquare } from '../../core/vectors/vector.ts'
-import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { readGgufParameters } from '../../pretrained/gguf/open-gguf.ts'
 import { planLosslessGguf } from '../../pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { validationSet } from '../../run/model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
 import { cachedModelPath } from '../../run/model-files/cached-model-path.ts'
-import { ModelCache } from '../../run/model-files/model-cache.ts'
 import { identifyFiles } from '../../run/opening/identify-files.ts'
 import { dataConfig } from '../../run/opening/settle-run.ts'
 import { type SiteData, withReading } from '../../run/own-data/site-data.ts'
@@ -124,10 +122,7 @@ export async function openAwareTraining(
   await makeDirectory(folder)
   // `rmdir` fails if the folder still holds something, and the folder then stays.
   const removeIfEmpty = (): Promise<void> => rmdir(folder).catch(() => {})
-  // The teacher's file here is deleted, so the model cache needs a copy of it and no link.
-  const cache = new ModelCache(undefined, undefined, { leastLinked: Infinity })
   const specification = await writeGguf(teacher, planLosslessGguf(model), signal)
-    .then(async () => await cache.add(teacher, (await hashGguf(teacher, signal)).sha256, { signal }))
     .then(() => identifyFiles(planned, process.cwd(), signal))
     .finally(() => rm(teacher, { force: true }).then(removeIfEmpty))
   const given = { data: init.data, reading: { redaction: await redactionOf(init) } }

@@ -7,7 +7,7 @@ import type { Transport } from '../../../network/transport.ts'
 import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 import { allowCopies, allowsCopies } from '../../../run/model-files/allowed-copies.ts'
 import { ModelCache } from '../../../run/model-files/model-cache.ts'
-import { storeSources } from '../../../run/model-files/model-sources.ts'
+import { secureModel, storeSources } from '../../../run/model-files/model-sources.ts'
 import { openFrozenModels } from '../../../run/model-files/open-frozen-models.ts'
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
 import type { BaseFile, ModelFile } from '../../../run/specification/model-file-settings.ts'
@@ -55,6 +55,7 @@ export async function openRunModels(
   let isCutting = index !== undefined && (await allowsCopies(paths, base!.sha256))
   await serveModels({ transport, clock, find: sha256 => shared.get(sha256) ?? (isCutting ? 'soon' : undefined) })
   await storeSources(paths.root, named, cache)
+  for (const { file } of named) if (await cache.find(file, signal)) await secureModel(cache, file, { signal })
   const supply: ShardSupply = {
     cache,
     async offer({ sha256, bytes }, path) {

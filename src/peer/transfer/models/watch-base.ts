@@ -6,7 +6,7 @@ import { type Telemetry, warn } from '../../../core/events/telemetry.ts'
 const EVERY_MS = 1000
 
 /**
- * Warns once if a file with the base's weights changes while the peer runs. The cache may only link to the user's own
+ * Warns once if a file with the base's weights changes while the peer runs. The cache may only link to the Hub's
  * files, and a backend that is short of memory reads them again in every step.
  */
 export function watchBase(

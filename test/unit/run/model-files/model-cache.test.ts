@@ -20,11 +20,11 @@ const newCache = () => {
 
 test('a file of the user is kept, twice too, and found as long as nobody changes it', async t => {
   const { directory, cache } = newCache()
-  const file = join(folder, 'own.gguf')
-  writeFileSync(file, content)
+  const add = async () =>
+    await cache.adopt(await cache.write(join(folder, 'own.gguf'), [Buffer.from(content)], { signal }), { signal })
   t.is(await cache.find(model), undefined)
-  await cache.add(file, model.sha256, { signal })
-  await cache.add(file, model.sha256, { signal })
+  await add()
+  await add()
   const path = (await cache.find(model))!
   t.is(readFileSync(path, 'utf8'), content)
   t.deepEqual(readdirSync(directory), [`${model.sha256}.gguf`])
@@ -32,7 +32,7 @@ test('a file of the user is kept, twice too, and found as long as nobody changes
   t.is(await cache.find(model), undefined)
   // What a killed process left of a copy is not left for ever.
   writeFileSync(`${path}.partial`, 'a mo')
-  await cache.add(file, model.sha256, { signal })
+  await add()
   t.deepEqual(readdirSync(directory), [`${model.sha256}.gguf`])
   t.is(await cache.find(model), path)
 })

@@ -12,7 +12,7 @@ import { describeGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
 import { planLosslessGguf } from '../../../../src/pretrained/gguf/plan-gguf.ts'
 import { exactTokenMetadata } from '../../../../src/pretrained/gguf/token-metadata.ts'
 import { writeGguf } from '../../../../src/pretrained/gguf/write-gguf.ts'
-import { writePieces } from '../../../../src/pretrained/gguf/write-pieces.ts'
+import { viewPieces } from '../../../../src/pretrained/gguf/write-pieces.ts'
 import { requireFiniteBytes } from '../../../../src/pretrained/huggingface/finite-values.ts'
 import { describeModelFolder, transformersFolder } from '../../../../src/pretrained/huggingface/model-folder.ts'
 import { elements } from '../../../../src/pretrained/huggingface/safetensors.ts'
@@ -103,7 +103,7 @@ test('a packed architecture has its tensors in the order of their names, where a
   const outline = { context: 64, vocabulary: described.vocabulary, layers } as Parameters<typeof outlinedWeights>[0]
   const tokens = exactTokenMetadata(described, described.vocabulary)
   const pieces = packFolder({ ...described, ...outlinedWeights(outline, model) }, tokens)
-  const written = await writePieces(join(folderWith({}), 'own'), pieces, 1, signal)
+  const written = await viewPieces(join(folderWith({}), 'own'), pieces, signal)
   await cache.adopt(written, { signal })
   const view = (await cache.find(written))!
   const names = Object.keys(model.tensors).toSorted()
