@@ -37,9 +37,13 @@ export function decideStartOver(contents: DirectoryContents, request: StartReque
   if (!last || from !== undefined || !hasBegun(last, history)) return undefined
   const isSame = changesOf(last.specification, asked).length === 0
   const widens = isWider(request.sharedWith, last.sharedWith)
-  // The command that has started over must resume its round when it is repeated.
+  // Only the very command that has started over resumes its round, and only until that has finished: what has changed
+  // at other sites or in a user's script cannot be seen from here.
+  const isRepeated = last.checkpoint
+    ? !last.model && request.startOverMark !== undefined && request.startOverMark === last.record?.startOverMark
+    : isFirstOfItsModel(last.specification)
   const replaces = startOver
-    ? widens || !isSame || !isFirstOfItsModel(last.specification)
+    ? widens || !isSame || !isRepeated
     : startsOver(last.specification) && !last.checkpoint && !isSame
   if (!replaces && !startOver && startOf(last, contents, request)) return undefined
   const isUndone = last.round <= (history.undone ?? 0)

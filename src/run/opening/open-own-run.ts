@@ -29,6 +29,7 @@ import { decideOpening, type Opening } from './decide-opening.ts'
 import type { FirstWeights } from './first-weights.ts'
 import { founderExposure, markedModels } from './founder-exposure.ts'
 import { type RoundRequest, readDirectory, type StartRequest } from './read-directory.ts'
+import { startOverMark } from './start-over-mark.ts'
 import { openStartingWeights, requireNoSharedExpert, withExpertMark } from './starting-weights.ts'
 import { writeOpening } from './write-opening.ts'
 
@@ -91,7 +92,12 @@ export async function openOwnRun(
   const directory = await openDirectory(opening.directory, resources)
   await directory.claim(specification)
   const tokenizerSource = { directory: init.tokenizerFolder ?? process.cwd() }
-  const record = { ...files, named: start.named, fingerprint: request.fingerprint }
+  const record = {
+    ...files,
+    named: start.named,
+    fingerprint: request.fingerprint,
+    startOverMark: request.startOverMark,
+  }
   const dataWarning = await recordData(directory.paths, specification, record, textStartOf(init))
   await recordAudience(opening.directory, start)
   await recordSharedStart(opening, continues, init)
@@ -136,7 +142,10 @@ async function readStart(given: RunSpecification, init: OwnRunInit, signal: Abor
   const attempt = init.isUnique ? randomBytes(8).toString('hex') : undefined
   const data = { data: files.data, fingerprint, hasOtherPaths: !history.sameData }
   const isRateNamed = namesRate(requestOf(completed.contents))
-  const request = { ...init, ...data, asked, isRateNamed, attempt, from, weights }
+  const mark = init.startOver
+    ? await startOverMark({ ...files, fingerprint }, { weights: weights?.path, privacy: init.privacy })
+    : undefined
+  const request = { ...init, ...data, asked, isRateNamed, attempt, from, weights, startOverMark: mark }
   return { ...completed, named, sameDataRun, request, files, weights }
 }
 

@@ -34,7 +34,10 @@ export interface RoundRequest {
 }
 
 /** What a founder asks for. */
-export interface StartRequest extends RoundRequest, RateRequest, Pick<DataRecord, 'data' | 'fingerprint'> {
+export interface StartRequest
+  extends RoundRequest,
+    RateRequest,
+    Pick<DataRecord, 'data' | 'fingerprint' | 'startOverMark'> {
   /** Who gets the model after this start. */
   sharedWith: SharedWith
   /** Whether no earlier run names these files. This decides whether data is new where contents cannot be compared. */

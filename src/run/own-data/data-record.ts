@@ -33,6 +33,7 @@ const recordSchema = z.object({
     .optional(),
   fingerprint: z.object({ content: z.string(), stamp: z.string() }).optional(),
   unconfirmed: z.enum(TEXT_CHANGES).optional(),
+  startOverMark: z.string().optional(),
 })
 
 /** What a run directory remembers of its user's files. */
@@ -44,6 +45,8 @@ export interface DataRecord extends SiteData {
   fingerprint?: { content: string; stamp: string } | undefined
   /** How the files may give other text than the run has trained on, until the user agrees to that. */
   unconfirmed?: TextChange | undefined
+  /** Set if the last start asked to start over: see the function of this name. */
+  startOverMark?: string | undefined
 }
 
 /**
@@ -103,7 +106,7 @@ async function readRecord(directory: string): Promise<(DataRecord & { hasMoved: 
 export const absolutePath = (path: string): string => (path === shippedText ? path : resolve(expandHome(path)))
 
 function mapPaths(record: DataRecord, map: (path: string) => string): DataRecord {
-  const { run, named, data, validation, model, reading, fingerprint, unconfirmed } = record
+  const { run, named, data, validation, model, reading, fingerprint, unconfirmed, startOverMark } = record
   const chosen = reading?.redaction
   const redaction = chosen && {
     ...chosen,
@@ -119,5 +122,6 @@ function mapPaths(record: DataRecord, map: (path: string) => string): DataRecord
     reading: redaction ? { ...reading, redaction } : reading,
     fingerprint,
     unconfirmed,
+    startOverMark,
   }
 }

@@ -50,10 +50,13 @@ const rehearsed = (steps: number) => holding(steps, { sharedWith: 'nobody', wasA
 const RATE_QUESTION = /^ANSWER_NEEDED: .* to 0.001.*add --start-over; if not, add --no-start-over$/
 const ANEW = 'round (round 2) in runs/a, anew'
 
+const AGAIN = { startOver: true, startOverMark: 'the same' }
+const MARKED = { run: runId(settings()), ...files('first'), startOverMark: AGAIN.startOverMark }
+
 /** A directory whose round 2 has started over. */
 function startedOver(steps: number): DirectoryContents {
   const specification = { ...settings(), parent: runId(settings()), round: 2, origin: { descent: [] } }
-  return holding(steps, { round: 2, specification })
+  return holding(steps, { round: 2, specification, record: MARKED })
 }
 
 function withoutCurrent(contents: DirectoryContents, undone = 0): DirectoryContents {
@@ -105,7 +108,18 @@ const TABLE: [situation: string, DirectoryContents, Partial<StartRequest>, outco
   ['another rate, starting over', doubtful(100), { ...slower, startOver: true }, ANEW],
   ['starting over with another seed', holding(50), { asked: settings('steps: 100\nseed: 1'), startOver: true }, ANEW],
   ['starting over in an empty directory', empty, { startOver: true }, 'new (round 1) in runs/a'],
-  ['starting over, repeated', startedOver(50), { startOver: true }, 'resume (round 2) in runs/a, anew'],
+  ['starting over with the same settings, halfway', holding(50), AGAIN, ANEW],
+  ['starting over with the same settings, finished', holding(100), AGAIN, ANEW],
+  ['starting over, repeated', startedOver(50), AGAIN, 'resume (round 2) in runs/a, anew'],
+  ['starting over, repeated in a first round', holding(50, { record: MARKED }), AGAIN, 'resume (round 1) in runs/a'],
+  ['starting over, repeated at the end', startedOver(100), AGAIN, 'round (round 3) in runs/a, anew'],
+  [
+    'starting over, repeated on other files',
+    startedOver(50),
+    { ...AGAIN, startOverMark: 'another' },
+    'round (round 3) in runs/a, anew',
+  ],
+  ['starting over after `invite` has', startedOver(0), { startOver: true }, 'resume (round 2) in runs/a, anew'],
   ['starting over, repeated before a checkpoint', startedOver(0), {}, 'resume (round 2) in runs/a, anew'],
   ['starting over, corrected before a checkpoint', startedOver(0), slower, 'round (round 3) in runs/a, anew'],
   [
