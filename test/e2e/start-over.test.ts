@@ -1,6 +1,8 @@
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { readAnnouncement } from '../../src/peer/rounds/announcement.ts'
+import { readService } from '../../src/peer/rounds/in-service.ts'
 import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
 import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
 import { currentRound, readRound } from '../../src/run/checkpoint/stored-rounds.ts'
@@ -32,10 +34,55 @@ test.serial('a corrected rate asks, and starting over gives the model of an empt
     await t.throwsAsync(train('a', ...flags), ASKS)
   await t.throwsAsync(murmur('train', '--round', 'next', '-d', 'a', ...CPU, ...corrected), ASKS)
   t.regex((await train('a', ...corrected, '--start-over')).stderr, /Round 2 begins with the untrained model/)
-  await train('a', ...corrected, '--start-over')
+  await train('a', ...corrected)
   await train('empty', ...corrected)
   t.is((await readRound('a'))?.round, 2)
   t.deepEqual(await parametersOf('a'), await parametersOf('empty'))
+})
+
+test.serial('starting over resumes only itself, until its files change or it has finished', async t => {
+  enter()
+  const round = async () => (await readRound('a'))?.round
+  const interrupted = async (...args: string[]) => {
+    const run = murmurInProcess('train', ...RUN, ...CPU, '-d', 'a', '--steps', '100000', '--json', ...args)
+    await run.printed(/"type":"step"/)
+    await run.stop()
+    return await round()
+  }
+  const redacting = ['--start-over', '--redact-names', 'names.txt']
+  writeFileSync('names.txt', 'Ada Quill\n')
+  t.is(await interrupted('--start-over'), 1)
+  t.is(await interrupted('--start-over'), 1)
+  t.is(await interrupted(...redacting), 2)
+  t.is(await interrupted(...redacting), 2)
+  writeFileSync('names.txt', 'Ada Quill\nBo Reed\n')
+  t.is(await interrupted(...redacting), 3)
+  writeFileSync('x.txt', tinyText(2100))
+  t.is(await interrupted(...redacting), 4)
+  for (const expected of [5, 6]) {
+    await train('a', '--start-over')
+    t.is(await round(), expected)
+  }
+})
+
+test.serial('no command takes an undone model, unless its folder is named', async t => {
+  enter()
+  await murmur('start', ...RUN, ...CPU, ...PEER, '-d', 'a', '--round', 'next', '--wait-for', '1')
+  await murmur('use', '1', '-d', 'a')
+  await murmur('adopt', '0', '-d', 'a')
+  t.is(await readService('a'), undefined)
+  const commands = (model: string): string[][] => [
+    ['generate', model, '--prompt', 'a', '--tokens', '1', ...CPU],
+    ['evaluate', model, ...CPU],
+    ['export', model, '--gguf', 'out.gguf'],
+    ['snapshot', model, '-d', 'snapshot'],
+    ['train', ...RUN, ...CPU, '-d', 'b', '--weights', model],
+  ]
+  for (const command of [...commands('a'), ['serve', 'a', '--port', '0'], ['compare', 'a']])
+    await t.throwsAsync(murmur(...command), { code: 'USAGE', message: /are undone: .*checkpoints for the undone/ })
+  t.false(existsSync('out.gguf'))
+  for (const command of commands(join('a', 'checkpoints'))) await murmur(...command)
+  t.true(existsSync('out.gguf'))
 })
 
 test.serial('a run from --weights starts over from those', async t => {
@@ -99,8 +146,10 @@ test.serial('enrolled sites try rates from the base, and undo all rounds', async
 
   await adopt(1)
   await offers(1)
+  await plants.expect(0, plants.murmur('use', '1', '-d', 'b/run'))
   await adopt(0)
   await offers(undefined)
+  await until(async () => (await readService(plants.path('b'))) === undefined)
   await plants.expect(0, run('--learning-rate', '0.02'))
   t.deepEqual(startingLosses(), ofBase)
   await offers(3)

@@ -34,6 +34,7 @@ export function addCompare(program: Command, run: Runner): void {
 
 async function compare(context: CommandContext, options: ArmOptions, given: string): Promise<void> {
   const path = await (await import('../../run/checkpoint/continued-run.ts')).chosenRun(given)
+  await (await import('../../run/checkpoint/stored-rounds.ts')).refuseUndone(given)
   const { runArms } = await import('../../tasks/compare/run-arms.ts')
   const { armLegend, armTables } = await import('../../tasks/compare/arm-comparison.ts')
   const { armPath } = await import('../../tasks/compare/arm-store.ts')

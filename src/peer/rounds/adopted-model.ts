@@ -41,6 +41,7 @@ import { canonicalSpecification, runId } from '../../run/specification/run-id.ts
 import { storedYaml } from '../../run/specification/stored-yaml.ts'
 import { type Announcement, readAnnouncement } from './announcement.ts'
 import type { Announcer } from './announcer.ts'
+import { endService } from './in-service.ts'
 import { resultOf } from './round-result.ts'
 
 // An enrolled site that missed a round fetches its result from any other. Only parameters travel: those of the adopted
@@ -134,6 +135,7 @@ export async function takeAdopted(
   const isLacking = adopted && !(await storedRounds(paths.root)).some(({ model }) => model === adopted.model)
   const round = isLacking ? await fetchModel(announcer, paths, adopted, signal) : undefined
   if (!isLacking || round !== undefined) await writeAdopted(paths.root, wanted)
+  if (!adopted) await endService(paths.root)
   return round
 }
 

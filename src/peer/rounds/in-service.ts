@@ -1,5 +1,7 @@
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
+import { failedTo } from '../../core/files/storage.ts'
 import { readStored, writeStored } from '../../core/files/stored-json.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
 
@@ -26,3 +28,7 @@ export const readService = (root: string): Promise<Service | undefined> => readS
 
 export const writeService = (root: string, service: Service): Promise<void> =>
   writeStored('service', fileOf(root), { ...service, failed: service.failed.slice(-MOST_FAILED) })
+
+/** Call it when all rounds are undone, so that no server starts with one of them, or prefers it to the next round. */
+export const endService = (root: string): Promise<void> =>
+  rm(fileOf(root), { force: true }).catch(failedTo('remove', fileOf(root)))

@@ -23,6 +23,7 @@ import { bindSite } from './bind-site.ts'
 import { adoptedOf, endRound, type Organizer, type RoundEnd } from './end-round.ts'
 import { readEnrolledSites } from './enrolled-sites.ts'
 import { type Enrolment, readEnrolment } from './enrolment.ts'
+import { endService } from './in-service.ts'
 
 // The organizer, which holds the run's key, announces rounds and adopted models to the enrolled sites. This file
 // connects it to those sites, and decides what it announces and when.
@@ -162,6 +163,7 @@ export async function adoptRound(paths: RunPaths, round: number, signal: AbortSi
     // The result of a round that is still under way replaces the adopted model when that round finishes.
     const until = Math.max(present.round - Number(model !== null && !present.model), last?.adopted?.round ?? 0)
     await writeAdopted(paths.root, { model, round: until })
+    if (model === null) await endService(paths.root)
     // The operator has chosen, so the sites' results for a round that is still open must not overrule that later.
     const isDecided = last?.round?.isOver === false && last.round.number <= until
     const ended = isDecided && { round: { ...last.round!, isOver: true, isFinished: true } }

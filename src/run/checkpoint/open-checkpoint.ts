@@ -15,7 +15,7 @@ import { isTrainedExpert, readExpert } from './expert-file.ts'
 import { missingExpertText } from './missing-expert.ts'
 import { EXPERT_WITHHELD, type ModelUse, withholdsExpert } from './model-audience.ts'
 import { runPaths } from './run-directory.ts'
-import { currentRound, earlierRoundNames, lastUndone, readAdopted, readRound } from './stored-rounds.ts'
+import { currentRound, earlierRoundNames, readRound, refuseUndone } from './stored-rounds.ts'
 
 export interface OpenedCheckpoint extends FoundCheckpoint {
   specification: RunSpecification
@@ -35,12 +35,13 @@ export interface OpenedCheckpoint extends FoundCheckpoint {
  * @throws MurmurError `CHECKPOINT_INVALID` if there is no good checkpoint;
  * `MESSAGE_INVALID` if the specification in the checkpoint is not valid; `SPECIFICATION_INVALID` or `RECORD_INVALID` if
  * a directory with earlier rounds has a damaged run.yaml or adopted.json; `USAGE` if the checkpoint does not fit into
- * free memory; `FORMAT_TOO_NEW` for a file of a newer murmur; `STORAGE_FAILED`
+ * free memory, or all rounds are undone; `FORMAT_TOO_NEW` for a file of a newer murmur; `STORAGE_FAILED`
  */
 export async function openCheckpoint(
   path: string,
   onProblem: (problem: MurmurError) => void,
 ): Promise<OpenedCheckpoint> {
+  await refuseUndone(path)
   const root = (await offeredInstead(path, onProblem)) ?? path
   const { checkpoints } = runPaths(root)
   const isRun = await isDirectory(checkpoints)
@@ -58,11 +59,6 @@ export async function openCheckpoint(
 
 /** Returns the folder of an earlier round, if that and not the present one holds the directory's current model. */
 async function offeredInstead(path: string, onProblem: (problem: MurmurError) => void): Promise<string | undefined> {
-  const undone = lastUndone(await readAdopted(path))
-  if (undone > 0 && undone >= ((await readRound(path))?.round ?? Infinity))
-    onProblem(
-      new MurmurError({ code: 'CHECKPOINT_INVALID', message: `All rounds in ${path} are undone: using the last` }),
-    )
   if ((await earlierRoundNames(path)).length === 0) return undefined
   const [current, present] = [await currentRound(path), await readRound(path)]
   if (!current || !present || current.directory === present.directory) return undefined

@@ -1,5 +1,5 @@
 import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import * as z from 'zod'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { readStored, writeStored } from '../../core/files/stored-json.ts'
@@ -107,6 +107,25 @@ export async function currentRound(root: string): Promise<FinishedRound | undefi
 /** Returns the round whose model a directory gives to commands: the current one, or else the one under way. */
 export const offeredRound = async (root: string): Promise<StoredRound | undefined> =>
   (await currentRound(root)) ?? (await readRound(root))
+
+/** Returns the folder with the model of a directory's own round, if that round is undone. */
+export async function undoneFolder(root: string): Promise<string | undefined> {
+  const undone = lastUndone(await readAdopted(root))
+  const present = undone > 0 ? await readRound(root) : undefined
+  return present?.delivered && present.round <= undone ? dirname(present.delivered) : undefined
+}
+
+/**
+ * Refuses a run directory whose rounds are all undone, perhaps because their data should not have been used. Any other
+ * path passes, also a folder of that directory.
+ * @throws MurmurError `USAGE`
+ */
+export async function refuseUndone(path: string): Promise<void> {
+  const folder = await undoneFolder(path)
+  if (!folder) return
+  const message = `All rounds in ${path} are undone: train another, or pass ${folder} for the undone model`
+  throw new MurmurError({ code: 'USAGE', message, details: { path, folder } })
+}
 
 /** @throws MurmurError `USAGE` if that round has not finished, or has been removed from the directory */
 export async function finishedRound(root: string, round: number): Promise<FinishedRound> {

@@ -18,7 +18,7 @@ import { requireLatest } from '../checkpoint/continued-run.ts'
 import { isDirectory, openCheckpoint, openForUse } from '../checkpoint/open-checkpoint.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
 import { sharingOf } from '../checkpoint/sharing.ts'
-import { offeredRound, readRound } from '../checkpoint/stored-rounds.ts'
+import { offeredRound, readRound, refuseUndone } from '../checkpoint/stored-rounds.ts'
 
 /** Parameters to begin with, instead of random ones. */
 export interface FirstWeights extends ModelMarks {
@@ -74,6 +74,7 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
 async function deliveredPath(path: string): Promise<string> {
   if (!(await isDirectory(runPaths(path).checkpoints))) return path
   await requireLatest(path)
+  await refuseUndone(path)
   const offered = await offeredRound(path)
   const present = await readRound(path)
   return offered?.delivered && offered.delivered !== present?.checkpoint ? offered.delivered : path

@@ -22,7 +22,7 @@ import { chosenRun } from '../../run/checkpoint/continued-run.ts'
 import { meanState } from '../../run/checkpoint/mean-state.ts'
 import { isDirectory, type OpenedCheckpoint, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
-import { hasFinished, readRound } from '../../run/checkpoint/stored-rounds.ts'
+import { hasFinished, readRound, refuseUndone, undoneFolder } from '../../run/checkpoint/stored-rounds.ts'
 import type { SwarmSnapshot } from '../../run/checkpoint/write-snapshot.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -40,9 +40,10 @@ export async function snapshotOfDirectories(
   places: readonly string[],
 ): Promise<SwarmSnapshot> {
   const paths = (await Promise.all(places.map(async place => runsIn(await chosenRun(place))))).flat()
+  for (const place of places) for (const run of await runsIn(place)) await refuseUndone(run)
   const [first = '', ...others] = paths
   const present = (await isDirectory(runPaths(first).checkpoints)) ? await readRound(first) : undefined
-  const path = present && !hasFinished(present) ? runPaths(first).checkpoints : first
+  const path = present && !hasFinished(present) ? runPaths(first).checkpoints : ((await undoneFolder(first)) ?? first)
   const found = await openCheckpoint(path, ({ message }) => output.warn(message))
   const taken = await combine({ output, signal }, found, others)
   const files = runPaths(dirname(dirname(resolve(found.path))))
