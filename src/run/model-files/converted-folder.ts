@@ -59,6 +59,9 @@ export async function storedGguf(path: string, cache: ModelCache, init: StoreIni
   return await conversion({ path, task, cacheKey: files => ({ splits: files }), pieces }, cache, init).make()
 }
 
+/** The content of a conversion, and what is to enter the cache, if anything. */
+type Converted = FileContent & { written?: WrittenPieces }
+
 interface Convertible {
   path: string
   /** What the user is told while it is converted. */
@@ -86,25 +89,29 @@ function conversion(
     const content = sha256 === undefined ? undefined : { sha256, bytes: Number(bytes) }
     return content && (onlyHashes || (await cache.find(content, signal))) ? content : undefined
   }
-  const hash = async (): Promise<FileContent> => await hashPieces(await pieces(), signal)
-  const write = async (file: string): Promise<WrittenPieces | FileContent> =>
-    await cache.write(file, await pieces(), init).catch(async (error: unknown) => {
+  const hash = async (): Promise<Converted> => await hashPieces(await pieces(), signal)
+  const write = async (file: string): Promise<Converted> => {
+    try {
+      const written = await cache.write(file, await pieces(), init)
+      return { ...written, written }
+    } catch (error) {
       // Files that were only touched or moved need no room, since the cache has their content.
       const content = isErrorCode(error, 'STORAGE_FAILED') && (await hash())
       if (content && (await cache.find(content, signal))) return content
       throw error
-    })
+    }
+  }
   const convert = async (note: string): Promise<FileContent> => {
     report()
     const file = `${note}.gguf`
     try {
-      const made: WrittenPieces | FileContent = onlyHashes ? await hash() : await write(file)
+      const made = onlyHashes ? await hash() : await write(file)
       const { sha256, bytes } = made
       collectGarbage() // or the buffers would count against the memory of the training that follows
       const isUnchanged = (await currentNote()) === note
       // A copy could hold parts of two models. The Hub's files change only their times, when they get a link.
       if (!onlyHashes && !isUnchanged && !isFetchable) throw changedMeanwhile(path)
-      if ('path' in made) await cache.adopt(made, init)
+      if (made.written) await cache.adopt(made.written, init)
       if (isUnchanged) await writeFile(await currentNote(), `${sha256} ${bytes}\n`)
       return { sha256, bytes }
     } catch (error) {
