@@ -3,6 +3,7 @@ import shlex
 import time
 from pathlib import Path
 
+import pytest
 import torch
 from support import NETWORK, PATIENT, PYTHON, murmur, network, train_step, vector
 
@@ -51,3 +52,12 @@ def test_an_enrolled_site_runs_its_own_script_in_every_round(spawn):
         ends.append(vector(model))
         assert torch.equal(torch.load(f"round-{number}.pt"), ends[-1])
     assert not torch.equal(*ends)
+
+    assert murmur("adopt", "1", "-d", "a").returncode == 0
+    murmur_mesh.load(model, "a")
+    assert torch.equal(vector(model), ends[0])
+    assert murmur("adopt", "0", "-d", "a").returncode == 0
+    with pytest.raises(murmur_mesh.MurmurError, match=r"is undone: .* pass \S+checkpoints"):
+        murmur_mesh.load(model, "a")
+    murmur_mesh.load(model, "a/checkpoints")
+    assert torch.equal(vector(model), ends[1])

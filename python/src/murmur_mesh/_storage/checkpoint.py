@@ -25,12 +25,13 @@ from .site_state import FILE, assign, set_buffer
 def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, Stateful] | None = None) -> None:
     """Loads a checkpoint, or a run directory's model, with that site's constants and local tensors.
 
-    That is the model that the loop ended with; `<directory>/checkpoints` names the latest one. The local
-    tensors and the objects of `state` become what they were when that model was kept, as in `best/`.
+    That is the model that the loop ended with, unless `murmur adopt` has chosen another round since.
+    `<directory>/checkpoints` names the latest one. The local tensors and the objects of `state` become what they
+    were when that model was kept, as in `best/`.
     A LoRA adapter gets the scale that it was trained with.
     Frozen weights are not stored, so build the model as for training.
     """
-    file = Path(path).expanduser().absolute()
+    file = _adopted(Path(path).expanduser().absolute())
     if latest := _newest(file / "checkpoints"):
         best = agreed_best(file)
         if successor := _successor(file):
@@ -123,6 +124,26 @@ def _scales(file: Path, loaded: list[str], common: Mapping[str, Tensor]) -> dict
                 scales |= {name: scale for name, scale in zip(meant, stored, strict=True) if name in common}
         return scales
     return {}
+
+
+def _adopted(directory: Path) -> Path:
+    """The folder of the round that was adopted since the directory's own. `currentRound` decides for the commands."""
+    record, latest = directory / "adopted.json", _newest(directory / "checkpoints")
+    if not (latest and record.exists()):
+        return directory
+    try:
+        adopted = json.loads(record.read_bytes())
+        model, is_past = adopted["model"], adopted["round"] < _stored(latest, "specification").get("round", 1)
+    except (OSError, ValueError, KeyError, TypeError) as error:
+        raise MurmurError(f"{record} or {latest} cannot be read: {type(error).__name__}") from error
+    if is_past:
+        return directory
+    for folder in (directory, *directory.glob("rounds/*")):
+        with suppress(OSError, ValueError, KeyError, TypeError):  # a round that has not finished has no result
+            if _stored(_newest(folder / "checkpoints"), "progress")["result"]["model"] == model:
+                return folder
+    undone = (agreed_best(directory) or latest).parent
+    raise MurmurError(f"The last round in {directory} is undone: train another, or pass {undone} for the undone model")
 
 
 def _successor(directory: Path) -> Path | None:
