@@ -265,7 +265,7 @@ class Session:
         self._parameters.renew_copies(everything=True)
         trainer = {**self._hello["trainer"], "progress": {"step": self.step, "tokens": self._tokens}}
         alone = None if "invitation" in self._hello else 1  # a joiner waits for nobody by default
-        options = {**self._options, "wait_for": alone} if self._has_begun else self._options
+        options = {**self._options, "wait_for": alone, "start_over": None} if self._has_begun else self._options
         try:
             self.peer = Peer(options, {**self._hello, "trainer": trainer}, self._requests, quiet=self._quiet)
         except OSError as error:
