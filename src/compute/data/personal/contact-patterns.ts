@@ -109,8 +109,10 @@ function classify(digits: DigitRun): Verdict | undefined {
   const isCard = cards.length > 0 && (CARD_CUE.test(before) || (cards.some(hasIssuer) && !/_-?$/.test(before)))
   if (isCard && !/^\d+\.\d+$/.test(run)) return { kind: 'card' }
   if (isQuantity(digits)) return undefined
-  if (ACCOUNT_CUE.test(before)) return { kind: 'account' }
+  // In a link such as `/accounts/answer/1066447`, only the last folder says what the number is.
+  const cue = before.replace(/.*\/(?=[\w-]+\/$)/s, '')
+  if (ACCOUNT_CUE.test(cue)) return { kind: 'account' }
   if (cards.length > 0) return verdict('card', false)
-  if (PHONE_CUE.test(before)) return verdict('phone', digitsOf(run).length <= MOST_PHONE_DIGITS)
+  if (PHONE_CUE.test(cue)) return verdict('phone', digitsOf(run).length <= MOST_PHONE_DIGITS)
   return isShaped ? verdict('phone', run.startsWith('+') && isPhone(run)) : { kind: 'number' }
 }

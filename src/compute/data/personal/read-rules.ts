@@ -1,3 +1,4 @@
+import { RegExpParser, visitRegExpAST } from '@eslint-community/regexpp'
 import { parseDocument } from 'yaml'
 import * as z from 'zod'
 import { MurmurError, messageOf } from '../../../core/errors.ts'
@@ -8,9 +9,18 @@ import { withoutEscapes } from '../files/invalid-data.ts'
 import { readEditedFile } from '../files/read-edited-file.ts'
 import type { Redaction } from './redaction.ts'
 
+/** What a pasted pattern may hold that looks like nothing, or like a hyphen. */
+const UNSEEN = /[\u00ad\u200b\u200e\u200f\u2010\u2011\u2060\ufeff]/
+
+const patternSchema = z
+  .string()
+  .refine(isPattern, 'expected a regular expression')
+  .refine(source => !UNSEEN.test(source), 'has an invisible character or a typographic hyphen: type the pattern again')
+  .transform(withAnySpace)
+
 const rulesSchema = z.strictObject({
   patterns: z
-    .record(z.string().regex(/^[a-z][a-z\d_]{0,31}$/), z.string().refine(isPattern, 'expected a regular expression'), {
+    .record(z.string().regex(/^[a-z][a-z\d_]{0,31}$/), patternSchema, {
       error: 'expected names in lower case, each with a regular expression',
     })
     .default({}),
@@ -36,6 +46,20 @@ function isPattern(source: string): boolean {
   } catch {
     return false
   }
+}
+
+/**
+ * Lets each space in a pattern match every kind of space, since nobody sees whether the pattern or the data has a
+ * no-break one. Escapes and the ends of ranges keep their exact meaning.
+ */
+function withAnySpace(source: string): string {
+  const units = source.split('')
+  visitRegExpAST(new RegExpParser().parsePattern(source, 0, source.length, { unicode: true }), {
+    onCharacterEnter({ raw, start, parent }) {
+      if (/^\p{Zs}$/u.test(raw) && parent.type !== 'CharacterClassRange') units[start] = String.raw`\p{Zs}`
+    },
+  })
+  return units.join('')
 }
 
 /**

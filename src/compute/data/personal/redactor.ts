@@ -13,7 +13,7 @@ import type { Redaction } from './redaction.ts'
  * The version of the detector, which is part of the key of cached tokens. Raise it when the same text would give other
  * findings.
  */
-const VERSION = 4
+const VERSION = 5
 
 /** Characters of a file that are searched at a time, and how many of them again with the next: more than a private key has. */
 const BLOCK = 128 * 1024

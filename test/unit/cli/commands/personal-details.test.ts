@@ -135,11 +135,22 @@ test.serial('names and rules that would match nothing are refused with their cau
     ['rules', 'patterns:\n  customer: ‘K-1’', /line 2 has curly quotes/],
     ['rules', "patterns:\n\tcustomer: 'K-1'", /line 2 has a tab/],
     ['rules', "patterns:\n  customer:\u00a0'K-1'", /line 2 has a no-break space/],
+    ['rules', "patterns:\n  customer: 'K\u2011\\d'", /patterns.customer: has an invisible character or a typographic/],
+    ['rules', "patterns:\n  customer: 'K-\u200b\\d'", /patterns.customer: has an invisible character/],
   ] as const)
     await t.throwsAsync(preview(fileWith('a.txt', 'a'), `--redact-${flag}`, fileWith('own', content)), {
       code: 'USAGE',
       message,
     })
+})
+
+test.serial('a space in a pattern matches every kind of space, whichever kind it is itself', async t => {
+  const path = fileWith('a.txt', 'K 1, K\u00a02, K\u202f3, K_4')
+  const redacted = async (pattern: string) =>
+    textOf(await preview(path, '--redact-rules', fileWith('rules.yaml', `patterns:\n  id: '${pattern}'`)))
+  for (const pattern of ['K \\d', 'K\u00a0\\d', 'K[-\u202f]+\\d', '😀?K [ -~]'])
+    t.is(await redacted(pattern), '[id], [id], [id], K_4', pattern)
+  t.is(await redacted('K\\u00a0\\d'), 'K 1, [id], K\u202f3, K_4')
 })
 
 test.serial('a preview says how many answers hold placeholders, and how to keep them out', async t => {

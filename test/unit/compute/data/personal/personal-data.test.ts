@@ -190,3 +190,53 @@ test('a label without a value is no detail', t => {
   ]
   for (const text of texts) t.deepEqual(found(text), [], text)
 })
+
+test('a word that begins a sentence is no password, and a pin of a chip is no PIN', t => {
+  const texts = [
+    'Reset your password: open Settings, then Security.',
+    'Forgot your password: click the link below.',
+    'Reset your password: first, open Settings.',
+    'Change the admin password: Settings > Security',
+    'Reset your password: follow these steps: open Settings.',
+    'Reset your password: see https://example.org/reset',
+    'Reset your password: https://example.org/reset',
+    'Password: must contain a digit',
+    '**Password:** re-enter the new one',
+    "Wrong password: doesn't match",
+    'Password: 8-20 characters',
+    '{"password": "must contain a digit"}',
+    'Mot de passe\u00a0: cliquez sur le lien',
+    'Each line reads name:password:uid:gid',
+    'Run openssl passwd -apr1, and read the [password policy](/help#rule2).',
+    'Connect pin 1024 to ground. Pin 1025 is the clock.',
+  ]
+  for (const text of texts) t.deepEqual(found(text), [], text)
+})
+
+test('a plain word that fills its field is a password, and so is any word with digits or signs', t => {
+  const cases = {
+    'Password: sunshine': 'sunshine',
+    'Use the password: sunshine. Then change it.': 'sunshine',
+    'Here is your password: sunshine, please change it': 'sunshine',
+    '[password: sunshine]': 'sunshine',
+    'Password: sunshine (in small letters)': 'sunshine',
+    'password: sunshine user: bob': 'sunshine',
+    'DB_PASSWORD=sunshine npm start': 'sunshine',
+    'Reset your password: Summer2003 works until Monday': 'Summer2003',
+    'Password: sun&shine for now': 'sun&shine',
+    '{"passphrase": "red fox at dawn"}': 'red fox at dawn',
+    'My password is\u00a0Summer2003': 'Summer2003',
+    'Use PIN 4711 at the door': '4711',
+    'I typed my pin 4711 twice': '4711',
+    'pin 4711': '4711',
+    'with pin 471108 today': '471108',
+  }
+  for (const [text, value] of Object.entries(cases)) t.deepEqual(found(text), [`password ${value}`], text)
+})
+
+test("only a link's last folder says what its number is", t => {
+  t.deepEqual(found('example.org/accounts/answer/1066447 example.org/accounts/1066448'), [
+    'number 1066447',
+    'account 1066448',
+  ])
+})
