@@ -17,18 +17,6 @@ const ENTRIES = {
 }
 
 /**
- * The detector of personal details, which only a volunteer with files loads. It is bundled by itself, because sharing
- * modules with it would cut what every page loads into more pieces, which compress worse.
- */
-const APART = { 'file-questions': './peer/file-questions.ts' }
-
-const leaveApart: Plugin = {
-  name: 'leave-apart',
-  setup: ({ onResolve }) =>
-    onResolve({ filter: /^\.\/file-questions\.ts$/ }, () => ({ path: './file-questions.js', external: true })),
-}
-
-/**
  * What libraries load by themselves and no page uses, with the code that takes its place: TensorFlow.js's ways to store
  * and fetch its own models, and its optimizers. Its platform tolerates that the stores are missing.
  */
@@ -61,18 +49,10 @@ const secretlintWithoutPath: Plugin = {
  * @param more entries by name, with absolute paths
  */
 export async function bundle(more: Readonly<Record<string, string>> = {}): Promise<ReadonlyMap<string, Uint8Array>> {
-  const parts = await Promise.all([
-    bundleOf({ ...ENTRIES, ...more }, leaveApart),
-    bundleOf(APART, secretlintWithoutPath),
-  ])
-  return new Map(parts.flat())
-}
-
-async function bundleOf(entryPoints: Record<string, string>, plugin: Plugin): Promise<[string, Uint8Array][]> {
   const folder = dirname(fileURLToPath(import.meta.url))
   const { outputFiles } = await build({
     absWorkingDir: folder,
-    entryPoints,
+    entryPoints: { ...ENTRIES, ...more },
     outdir: folder,
     write: false,
     bundle: true,
@@ -81,11 +61,11 @@ async function bundleOf(entryPoints: Record<string, string>, plugin: Plugin): Pr
     format: 'esm',
     platform: 'browser',
     target: 'es2024',
-    plugins: [plugin, withoutUnused],
+    plugins: [secretlintWithoutPath, withoutUnused],
     logLevel: 'silent',
     conditions: ['onnxruntime-web-use-extern-wasm'],
   })
-  return outputFiles.map(({ path, contents }) => [path.slice(folder.length), contents])
+  return new Map(outputFiles.map(({ path, contents }) => [path.slice(folder.length), contents]))
 }
 
 /**

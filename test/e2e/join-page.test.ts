@@ -226,27 +226,46 @@ inBrowser('the statement follows the files and the choice to share their scores,
   t.true((await heard('join')).settings.sharesScores)
 })
 
-inBrowser('a volunteer agrees to the details that were shown, and not to those of files added later', async t => {
+inBrowser('a volunteer sees each question, and its answers do not cover files added later', async t => {
   const { page, say, heard } = await stage(t)
-  const pick = (name: string) =>
-    page.locator('#pick').setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from('PIN 4711') })
-  const box = page.getByLabel('all the same')
+  const pick = async (name: string) => {
+    await page.locator('#pick').setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.from('PIN 4711') })
+    await page.locator('#files').getByText(name).waitFor()
+  }
+  const press = (name: string) => page.getByRole('button', { name }).click()
+  const answers = async (count: number) => {
+    const { redacts, acceptsExposure } = (await heard('join', count)).settings
+    return [redacts, acceptsExposure]
+  }
+  const more = [{ situation: 'It is public.', question: 'Take part?', flag: '--accept-exposure' }]
+  const details = { situation: 'It has a PIN.', question: 'Replace it?', flag: '--redact', more }
+  const ask = async (looks: number) => {
+    await say({ type: 'failed', error: { code: 'ANSWER_NEEDED', message: '', details } })
+    await heard('look', looks)
+    await say(...ready)
+    await page.getByText('It has a PIN. Replace it?').waitFor()
+  }
   await heard('look')
   await say(...ready)
   await pick('a.txt')
-  await page.locator('#files li').waitFor()
-  await page.getByRole('button', { name: 'Start training' }).click()
-  t.false((await heard('join')).settings.acceptsExposure)
-  await say({ type: 'failed', error: { code: 'ANSWER_NEEDED', message: '', details: { situation: 'It has a PIN.' } } })
-  await page.getByText('It has a PIN. Remove the files').waitFor()
-  await heard('look', 2)
-  await say(...ready)
-  await box.check()
-  await page.getByRole('button', { name: 'Start training' }).click()
-  t.true((await heard('join', 2)).settings.acceptsExposure)
+  await press('Start training')
+  await heard('join')
+  await ask(2)
+  for (const screen of Object.values(SCREENS)) {
+    await page.setViewportSize(screen)
+    const parts = ['#file-issue', '#file-choices :first-child', '#file-choices :last-child']
+    t.deepEqual(await layoutFaults(page, Object.fromEntries(parts.map(part => [part, { inSight: true }]))), [])
+  }
+  await press('Train on the details')
+  await press('Cancel')
+  await press('Start training')
+  t.deepEqual(await answers(2), [undefined, undefined])
+  await ask(3)
+  await press('Train on placeholders')
+  await press('Take part')
+  t.deepEqual(await answers(3), [true, true])
   await pick('b.txt')
-  await box.waitFor({ state: 'hidden' })
-  t.false(await box.isChecked())
+  t.deepEqual(await answers(4), [undefined, undefined])
 })
 
 inBrowser('a lost cookie and a link that has ended are named', async t => {

@@ -7,7 +7,7 @@ import { runFolder } from '../support/run-folder.ts'
 
 const isolated = inOwnNetwork(import.meta.filename, inBrowser)
 
-isolated("a page finds the details in a volunteer's file, and reads it for training only after an answer", async t => {
+isolated("a page finds the details in a volunteer's records, and trains on them only as it is told", async t => {
   const { folder, yaml } = await runFolder(t, { model: { layers: 1, width: 16, heads: 2, context: 64 } })
   const network = ['--web', '127.0.0.1:0', '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
   const node = spawnMurmur(t, ['start', yaml, ...network, '--threads', '1', '--directory', join(folder, 'a')])
@@ -18,13 +18,14 @@ isolated("a page finds the details in a volunteer's file, and reads it for train
   page.setDefaultTimeout(0) // a busy machine is slow, not broken; ava ends what hangs
   await page.goto(url as string)
   await page.getByRole('button', { name: 'Choose text files' }).waitFor()
-  const buffer = Buffer.from(`PIN 4711\nghp_${'aB3'.repeat(12)}`)
-  await page.locator('#pick').setInputFiles({ name: 'note.txt', mimeType: 'text/plain', buffer })
-  const [start, problem] = [page.getByRole('button', { name: 'Start training' }), page.locator('#files-problem')]
-  await start.click()
-  await problem.waitFor()
-  t.regex((await problem.textContent())!, /1 password or PIN \(first: note.txt, line 1\), 1 secret key/)
-  await page.getByLabel('all the same').check()
-  await start.click()
-  await page.getByText('There is too little text').waitFor()
+  // The record is long enough to train on, unless a placeholder replaces its key.
+  const buffer = Buffer.from(String.raw`{"text": "ann\u0040mail.org sk-${'aB3'.repeat(1000)}"}`)
+  await page.locator('#pick').setInputFiles({ name: 'note.jsonl', mimeType: 'text/plain', buffer })
+  await page.getByRole('button', { name: 'Start training' }).click()
+  const dialog = page.getByRole('dialog')
+  t.regex((await dialog.textContent())!, /1 e-mail address \(first: note.jsonl, line 1\), 1 secret key/)
+  await dialog.getByRole('button', { name: 'Train on placeholders' }).click()
+  const [refused, training] = [dialog.getByText('There is too little text'), page.getByText(/^Training$/)]
+  await refused.or(training).waitFor()
+  t.true(await refused.isVisible())
 })

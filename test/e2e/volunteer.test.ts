@@ -92,6 +92,7 @@ withRemotePage(
     await pick('note.txt', 'Too short.')
     await page.getByRole('button', { name: 'Start training' }).click()
     await page.getByText('There is too little text').waitFor()
+    await page.getByRole('button', { name: 'Close' }).click()
     await page.getByRole('button', { name: 'Remove note.txt' }).click()
     await pick('diary.jsonl', diary)
     await page.getByRole('button', { name: 'Remove diary.jsonl' }).waitFor()

@@ -3,7 +3,6 @@ import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, path, settings } from '../../core/settings/setting.ts'
 import { formatOfTokenizer } from './chat/text-format.ts'
 import { documentData } from './documents/document-data.ts'
-import { exampleData } from './examples/example-data.ts'
 import { readSettings } from './files/read-settings.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
 import {
@@ -55,7 +54,10 @@ export type TextConfig = z.output<typeof options>
 
 export const textData = configurable(options, config => async (init: OpenDataInit): Promise<OpenData> => {
   const { found, input } = await openText(config, init)
-  return await (found.content === 'examples' ? exampleData : documentData)(found, input, config, init)
+  if (found.content !== 'examples') return await documentData(found, input, config, init)
+  // Most volunteers' pages train on documents, and never load this.
+  const { exampleData } = await import('./examples/example-data.ts')
+  return await exampleData(found, input, config, init)
 })
 
 /** A run's files on this machine, and how they become tokens. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`, `TOKENIZER_INVALID` */

@@ -35,7 +35,15 @@ export type Outcome = 'shared' | 'earlier' | 'apart'
 
 export type Backend = 'cpu' | 'webgpu'
 
-export interface JoinSettings {
+/** What the person has answered about the present files. An answer is absent until its question has been asked. */
+export interface FileAnswers {
+  /** Whether the page trains on placeholders instead of the files' personal details. */
+  redacts?: boolean
+  /** Whether the page may train on them in a public run. */
+  acceptsExposure?: boolean
+}
+
+export interface JoinSettings extends FileAnswers {
   /** What others call this peer. */
   name: string
   backend: Backend
@@ -45,8 +53,6 @@ export interface JoinSettings {
   files: readonly File[]
   /** Whether the others may learn the size of these files, and the scores on them. */
   sharesScores: boolean
-  /** Whether the person, having been asked, agrees to what these files expose. */
-  acceptsExposure?: boolean | undefined
   /** What this device has done for the run on earlier visits. */
   earlier?: Tally | undefined
 }

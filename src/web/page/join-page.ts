@@ -7,13 +7,14 @@ import { Birds } from './birds.ts'
 import { watchCircumstances } from './circumstances.ts'
 import { fetchCodeBytes } from './code-size.ts'
 import { type Action, controls } from './controls.ts'
+import type { FileIssue } from './file-dialog.ts'
 import { showHeadline } from './headline.ts'
 import { admissionIn, fetchInvitation, invitationText } from './invitation.ts'
 import { showOffer } from './offer.ts'
 import { ownFiles } from './own-files.ts'
 import type { PageState } from './page-state.ts'
 import { startPeerWorker } from './peer-worker.ts'
-import { filesProblem, isOfDevice, noInvitation, type Problem, problemOf, serverProblem } from './problem.ts'
+import { fileIssues, isOfDevice, noInvitation, type Problem, problemOf, serverProblem } from './problem.ts'
 import { problemLine } from './problem-line.ts'
 import { resultView } from './result.ts'
 import { Sampler } from './sampler.ts'
@@ -41,7 +42,7 @@ export function joinPage(): { start(): void } {
   const birds = new Birds(byId('birds', SVGSVGElement))
   const screenLock = new ScreenLock()
   const settings = settingsForm(onChoice)
-  const files = ownFiles(onChoice)
+  const files = ownFiles(onChoice, () => act('start'))
   const result = resultView(prompt => sampler.write(prompt))
   const buttons = controls(act)
   const line = problemLine((way, pasted) => {
@@ -52,7 +53,7 @@ export function joinPage(): { start(): void } {
 
   function joinSettings(): JoinSettings {
     const { run, tally: earlier } = session
-    const own = { files: files.files, sharesScores: files.sharesScores, acceptsExposure: files.acceptsExposure }
+    const own = { files: files.files, sharesScores: files.sharesScores, ...files.answers }
     return { ...settings.read(), microBatches: run?.microBatches ?? 1, ...own, earlier }
   }
 
@@ -76,7 +77,10 @@ export function joinPage(): { start(): void } {
 
   function hear(message: PeerMessage): void {
     // The person has agreed to help one run, and not whichever comes next at this address.
-    if (message.type === 'run' && session.run && session.run.id !== message.run.id) attendance.want(false)
+    if (message.type === 'run' && session.run && session.run.id !== message.run.id) {
+      attendance.want(false)
+      files.forgetAnswers()
+    }
     session = told(session, message, Date.now())
     if (message.type === 'failed') onFailure(message.error)
     if (message.type === 'run') {
@@ -90,16 +94,15 @@ export function joinPage(): { start(): void } {
   }
 
   function onFailure(failure: Failure): void {
-    const ofFiles = files.files.length > 0 ? filesProblem(failure) : undefined
-    if (failure.code === 'ANSWER_NEEDED') files.ask()
+    const issues = files.files.length > 0 ? fileIssues(failure) : []
     if (isOfDevice(failure) && settings.giveUpGpu()) void look()
-    else if (ofFiles) refuseFiles(ofFiles)
+    else if (issues.length > 0) stopFor(issues)
     else fail(problemOf(failure))
   }
 
-  /** Reports files that cannot be trained on. Trying again would not help: the person has to choose others. */
-  function refuseFiles(reason: string): void {
-    files.report(reason)
+  /** Trying again would not help: the person has to answer, or to choose other files. */
+  function stopFor(issues: readonly FileIssue[]): void {
+    files.ask(issues)
     void look()
     attendance.want(false)
   }

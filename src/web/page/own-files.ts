@@ -1,6 +1,8 @@
 import { recall, remember } from '../../browser/browser-memory.ts'
 import { byId, element, icon, setText } from '../../browser/element.ts'
 import { bytes } from '../../browser/format.ts'
+import type { FileAnswers } from '../api/page-protocol.ts'
+import { type FileIssue, fileDialog } from './file-dialog.ts'
 
 /** Bytes of a file that are looked at to tell whether it is text. */
 const PROBE = 1 << 16
@@ -14,25 +16,31 @@ export interface OwnFiles {
   readonly areAwaited: boolean
   /** Whether the person lets the others know the files' size, and the scores on them. */
   readonly sharesScores: boolean
-  /** Whether the person has agreed to what `ask` showed about these very files. */
-  readonly acceptsExposure: boolean
-  /** Offers to train on the files in spite of the reported problem. */
-  ask(): void
+  /** What the person has answered about these very files. */
+  readonly answers: FileAnswers
+  ask(issues: readonly FileIssue[]): void
+  forgetAnswers(): void
   /** Opens the browser's dialogue for choosing files. */
   choose(): void
-  /** Shows the problem that the peer found when it read the files. */
+  /** Shows what the peer left out when it read the files. */
   report(problem: string): void
   /** Shows the chosen files. @param shared whether the run's own text is available too */
   show(shared: boolean): void
 }
 
-/** Text files that the person picks or drops on the page. The page keeps them open; nothing copies or sends them. */
-export function ownFiles(changed: () => void): OwnFiles {
+/**
+ * Text files that the person picks or drops on the page. The page keeps them open; nothing copies or sends them.
+ * @param agreed is called when the person has answered all that `ask` showed
+ */
+export function ownFiles(changed: () => void, agreed: () => void): OwnFiles {
   const input = byId('pick', HTMLInputElement)
   const list = byId('files', HTMLUListElement)
   const shares = byId('shares-scores', HTMLInputElement)
-  const accepts = byId('accepts-exposure', HTMLInputElement)
-  const question = byId('exposure', HTMLElement)
+  const dialog = fileDialog(given => {
+    answers = { ...answers, ...given }
+    agreed()
+  })
+  let answers: FileAnswers = {}
   let files: readonly File[] = []
   let areAwaited = recall(KEY) === 'true'
 
@@ -56,10 +64,14 @@ export function ownFiles(changed: () => void): OwnFiles {
     files = next
     areAwaited = false
     remember(KEY, String(files.length > 0))
-    accepts.checked = false
-    question.hidden = true
+    forgetAnswers()
     list.replaceChildren(...files.map(row))
     changed()
+  }
+
+  function forgetAnswers(): void {
+    answers = {}
+    dialog.close()
   }
 
   function row(file: File): HTMLLIElement {
@@ -76,7 +88,7 @@ export function ownFiles(changed: () => void): OwnFiles {
     void add([...(input.files ?? [])])
     input.value = '' // the same file can be chosen again
   })
-  for (const box of [shares, accepts]) box.addEventListener('change', changed)
+  shares.addEventListener('change', changed)
   byId('without-files', HTMLElement).addEventListener('click', () => replace([]))
   acceptDrops(dropped => void add(dropped))
   return {
@@ -89,12 +101,11 @@ export function ownFiles(changed: () => void): OwnFiles {
     get sharesScores() {
       return shares.checked
     },
-    get acceptsExposure() {
-      return accepts.checked
+    get answers() {
+      return answers
     },
-    ask() {
-      question.hidden = false
-    },
+    ask: dialog.ask,
+    forgetAnswers,
     choose: () => input.click(),
     report(problem) {
       if (byId('files-problem', HTMLElement).textContent === problem) return
@@ -105,7 +116,7 @@ export function ownFiles(changed: () => void): OwnFiles {
       byId('awaited', HTMLElement).hidden = !areAwaited
       byId('without-files', HTMLElement).hidden = !shared
       byId('sharing', HTMLElement).hidden = files.length === 0
-      setText(byId('text-source', HTMLElement), sourceOf(files.length, shared))
+      setText(byId('text-source', HTMLElement), sourceOf(files.length, shared, answers))
       setText(byId('pick-label', HTMLElement), files.length === 0 ? 'Choose files' : 'Add files')
     },
   }
@@ -117,9 +128,9 @@ function tell(problem: string): void {
   setText(line, problem)
 }
 
-function sourceOf(files: number, shared: boolean): string {
+function sourceOf(files: number, shared: boolean, { redacts }: FileAnswers): string {
   if (files > 0)
-    return 'The model learns from these files here. They never leave this device; what it learns from them does.'
+    return `The model learns from these files here${redacts ? ', with placeholders for the details that were found' : ''}. They never leave this device; what it learns from them does.`
   if (shared)
     return "The model learns from the swarm's text, or from text files of yours, which never leave this device."
   return 'This swarm does not share its text. Choose text files for the model to learn from: they never leave this device.'

@@ -1,4 +1,5 @@
 import { Refused } from '../../browser/chat/answering-model.ts'
+import type { FileIssue } from './file-dialog.ts'
 import type { Failure } from './session.ts'
 
 /** What the person can do about a problem. */
@@ -25,18 +26,27 @@ export function serverProblem(error: unknown): Problem {
   }
 }
 
-/** Says what is wrong with the person's own files, or returns undefined if a failure has another cause. */
-export function filesProblem({ code, message, details }: Failure): string | undefined {
-  if (code === 'DATA_INVALID') return message
-  if (code === 'ANSWER_NEEDED') {
-    // The message names flags, which a page does not have.
-    const questions = [details, ...((details.more ?? []) as (typeof details)[])]
-    return `${questions.map(({ situation }) => situation).join(' ')} Remove the files, or agree below and start again.`
-  }
-  if (code !== 'CORPUS_TOO_SMALL') return undefined
+/** What a page offers in place of the flag that answers a question. */
+const CHOICES: Readonly<Record<string, FileIssue['choices']>> = {
+  '--redact': [
+    ['Train on placeholders', { redacts: true }],
+    ['Train on the details all the same', { redacts: false }],
+  ],
+  '--accept-exposure': [['Take part all the same', { acceptsExposure: true }]],
+}
+
+/** Says what keeps the page from training on the person's own files. That is nothing if a failure has another cause. */
+export function fileIssues({ code, message, details }: Failure): FileIssue[] {
+  if (code === 'ANSWER_NEEDED')
+    return [details, ...((details.more ?? []) as (typeof details)[])].map(({ situation, question, flag }) => ({
+      text: `${situation} ${question}`,
+      choices: CHOICES[flag as string] ?? [],
+    }))
+  if (code !== 'DATA_INVALID' && code !== 'CORPUS_TOO_SMALL') return []
   // Without figures, the message says why each example was skipped.
-  if (Object.keys(details).length === 0) return message
-  return 'There is too little text to learn from and to test on. Add more files, or choose a longer one.'
+  if (code === 'DATA_INVALID' || Object.keys(details).length === 0) return [{ text: message, choices: [] }]
+  const text = 'There is too little text to learn from and to test on. Add more files, or choose a longer one.'
+  return [{ text, choices: [] }]
 }
 
 export const noInvitation: Problem = {

@@ -1,36 +1,36 @@
-import { DistinctDetails } from '../../compute/data/personal/distinct-details.ts'
-import { Redactor } from '../../compute/data/personal/redactor.ts'
+import { scanDetails } from '../../compute/data/documents/open-documents.ts'
+import type { DistinctDetail } from '../../compute/data/personal/distinct-details.ts'
+import { findTextFiles } from '../../compute/data/text-input.ts'
 import type { Question } from '../../core/question.ts'
 import type { Invitation } from '../../run/access/invitation.ts'
 import { openQuestions } from '../../run/own-data/consent-gate.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { JoinSettings } from '../api/page-protocol.ts'
-
-/** The bytes of a file that are read at a time. */
-const PIECE = 1 << 20
 
 /**
  * Returns what a volunteer must be asked before its page joins with files of its own.
- * @throws the signal's reason
+ * @param data the run's data settings, so that the scan reads the very records that training will read
+ * @throws MurmurError `DATA_INVALID`; the signal's reason
  */
 export async function fileQuestions(
-  { files, acceptsExposure }: Pick<JoinSettings, 'files' | 'acceptsExposure'>,
+  { files, redacts, acceptsExposure }: Pick<JoinSettings, 'files' | 'redacts' | 'acceptsExposure'>,
   { ticket }: Pick<Invitation, 'ticket'>,
+  data: RunSpecification['data'],
   signal: AbortSignal,
 ): Promise<Question[]> {
-  const redactor = await Redactor.open({ replace: false })
-  const details = new DistinctDetails()
-  for (const file of files) {
-    const pieces = redactor.pieces(textOf(file), detail => details.add(detail, { path: file.name, line: detail.line }))
-    for await (const _ of pieces) signal.throwIfAborted()
-  }
+  const inFiles = redacts === undefined ? await detailsIn(files, data, signal) : []
   return openQuestions(
-    { audience: ticket ? 'invited' : 'anyone', inFiles: details.list(), ways: ticket ? [] : ['public'] },
-    { keepsDetails: acceptsExposure, acceptExposure: acceptsExposure },
+    { audience: ticket ? 'invited' : 'anyone', inFiles, ways: ticket ? [] : ['public'] },
+    { acceptExposure: acceptsExposure },
   )
 }
 
-async function* textOf(file: File): AsyncGenerator<string> {
-  const decoder = new TextDecoder()
-  for (let at = 0; at < file.size; at += PIECE)
-    yield decoder.decode(await file.slice(at, at + PIECE).arrayBuffer(), { stream: true })
+async function detailsIn(
+  files: readonly File[],
+  data: RunSpecification['data'],
+  signal: AbortSignal,
+): Promise<DistinctDetail[]> {
+  const settings = { ...(data.kind === 'text' && data), redaction: { replace: false } }
+  const found = await findTextFiles({ paths: [], files, directory: '' }, settings)
+  return await scanDetails(found, settings, { directory: '', signal })
 }

@@ -3,6 +3,7 @@ import type { Trainer } from '../../compute/trainer/trainer.ts'
 import type { Telemetry } from '../../core/events/telemetry.ts'
 import { processorTime } from '../../core/machine/processor-time.ts'
 import { random } from '../../core/math/random.ts'
+import { answerNeeded } from '../../core/question.ts'
 import { type Clock, stopwatch, systemClock } from '../../core/time/clock.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -78,6 +79,11 @@ export class PageRun {
     const { invitation, identity, settings, telemetry, onStatus } = this.#init
     const place = await reachSwarm(invitation, identity, resources, signal)
     const { transport, introducer, specification, tokenizer, excluded } = place
+    if (settings.files.length > 0 && !this.#trainer) {
+      const { fileQuestions } = await import('./file-questions.ts')
+      const questions = await fileQuestions(settings, invitation, specification.data, signal)
+      if (questions.length > 0) throw answerNeeded(...questions)
+    }
     const over = new AbortController()
     resources.defer(() => over.abort())
     this.#partition = await takePartition(
@@ -137,7 +143,8 @@ export class PageRun {
       : { specification, partition }
     const role = { ...share, stream: transport.id, tokenizerContent: tokenizer }
     const compute = { backend, threads, microBatches }
-    const trainer = await openTrainer(trainerConfig(role, { files, compute }), telemetry, signal)
+    const reading = { redaction: { replace: settings.redacts === true } }
+    const trainer = await openTrainer(trainerConfig(role, { files, compute, reading }), telemetry, signal)
     try {
       await warmUp(trainer, signal)
     } catch (error) {

@@ -1,6 +1,5 @@
 import { errorToData, MurmurError } from '../../core/errors.ts'
 import type { StateEvent, TelemetryEvent } from '../../core/events/telemetry.ts'
-import { answerNeeded } from '../../core/question.ts'
 import { systemClock } from '../../core/time/clock.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import { runId } from '../../run/specification/run-id.ts'
@@ -91,10 +90,6 @@ export class Session {
   async #join(settings: JoinSettings, signal: AbortSignal): Promise<void> {
     this.#enter('preparing')
     await this.#close()
-    if (settings.files.length > 0) {
-      const questions = await (await import('./file-questions.ts')).fileQuestions(settings, this.#invitation!, signal)
-      if (questions.length > 0) throw answerNeeded(...questions)
-    }
     const files = settings.files.length > 0 || !this.#text ? settings.files : await loadRunText(this.#text, signal)
     const readTraffic = () => ({ ms: systemClock.now(), bytes: trafficBytes() })
     const progress = new PageProgress(readTraffic, this.#progress?.read().tally ?? settings.earlier)

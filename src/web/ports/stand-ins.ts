@@ -14,7 +14,6 @@ export type StandIns = [
   StandIn<typeof import('../../compute/data/documents/document-files.ts'), typeof import('./document-files.ts')>,
   StandIn<typeof import('../../compute/data/files/node-readers.ts'), typeof import('./node-readers.ts')>,
   StandIn<typeof import('../../compute/data/paths/find-documents.ts'), typeof import('./find-documents.ts')>,
-  StandIn<typeof import('../../compute/data/personal/open-redactor.ts'), typeof import('./open-redactor.ts')>,
   StandIn<typeof import('../../compute/data/personal/read-rules.ts'), typeof import('./read-rules.ts')>,
   StandIn<typeof import('../../peer/shards/open-hosting.ts'), typeof import('./open-hosting.ts')>,
   StandIn<typeof import('../../compute/data/images/idx.ts'), typeof import('./images.ts')>,
