@@ -3,7 +3,7 @@ import { type Finding, patternFinder } from './finding.ts'
 
 /** What secretlint's scanners use of their host. Its own is asynchronous, and sets all rules up again for each text. */
 interface Rule {
-  meta: { type: string }
+  meta: { id: string; type: string }
   create(host: Host, options: object): { file(source: { content: string }): void }
 }
 
@@ -16,8 +16,9 @@ interface Host {
 
 const reported: Parameters<Host['report']>[0][] = []
 const host: Host = { createTranslator: () => (_, quoted) => quoted, report: problem => reported.push(problem) }
+// One scanner only obeys comments such as `secretlint-disable`, which in a site's data are text like any other.
 const scanners = (rules as Rule[])
-  .filter(({ meta }) => meta.type === 'scanner')
+  .filter(({ meta }) => meta.type === 'scanner' && !meta.id.endsWith('filter-comments'))
   .map(rule => rule.create(host, { enableIDScanRule: true }))
 
 function findVendorKeys(content: string): Finding[] {
