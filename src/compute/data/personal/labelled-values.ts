@@ -14,19 +14,19 @@ const ANY_LINK = `(?:${COLON}|${VERB}| ${QUOTE}?)`
 /** A word of any signs, without the punctuation behind it. Placeholders, variables and masks do not begin one. */
 const SECRET = String.raw`(?![\[{<($%*•=\/])[^\s"'“”‘’\\]{3,127}[^\s"'“”‘’\\.,;:?)\]}*]`
 /** What follows "password:" in source code, forms and links, or in a layout such as `name:password:uid:gid`, and is no password. */
-const NO_SECRET = String.raw`(?!(?:string|none|null|true|false|undefined|required|optional|password|your|please|this|that|what)(?![\p{L}\p{N}])|[\p{L}_.]{1,64}(?:\]?[(\[]|:\/\/|:[\p{L}_]{1,32}(?![\p{L}\d]))|(?:self|this|process|args|config|www)\.)`
+const NO_SECRET = String.raw`(?!(?:string|none|null|true|false|undefined|required|optional|(?:[\p{L}_]{1,48}_)?password|your|please|this|that|what)(?![\p{L}\p{N}])|[\p{L}_.]{1,64}(?:\]?[(\[]|:\/\/|:[\p{L}_]{1,32}(?![\p{L}\d]))|(?:self|this|process|args|config|www)\.)`
 const WORD = String.raw`[\p{L}\p{M}]{1,32}(?:[\-'’\/][\p{L}\p{M}]{1,32}){0,3}\*{0,2}`
 /** The next field of a form, as in "password: hunter user: ann". */
-const NEXT_FIELD = String.raw`[\p{L}_\-]{1,24} ?[:=] ?[^\s\/]`
+const NEXT_FIELD = String.raw`[\p{L}_\-]{1,24} ?[:=#] ?[^\s\/]`
 /** A label that ends a clause, as in "reset your password:". What "here is your password:" announces is a value. */
 const AFTER_CLAUSE = String.raw`(?<=\p{L}(?<!\bis|'s|’s) (?:your|the|a) [\p{L} ]{1,24}:[ *]{1,3})`
 /** The start of a sentence: a plain word or a quantity, with more words behind it. A form's value may have a comma before those. */
-const SENTENCE = String.raw`(?:${AFTER_CLAUSE}${WORD},|${WORD}|\d{1,2}(?:[\-–]\d{1,3}|-${WORD})) {1,2}(?!${NEXT_FIELD})[\p{L}\p{N}"'“‘«*\[>→]`
+const SENTENCE = String.raw`(?:${AFTER_CLAUSE}${WORD},|${WORD}|\d{1,2}(?:[\-–]\d{1,3}|-${WORD})) (?!${NEXT_FIELD})[\p{L}\p{N}"'“‘«*\[>→]`
 /** In a sentence, a plain word is mostly none, as in "my password is wrong". Nor is "12-character", or a command's option. */
 const UNLIKE_A_WORD = String.raw`(?!\d{0,2}-)(?=[^\s,;]{0,64}(?:\d|[@#$%&_!]\p{L}))`
 const PASSWORD = 'pass(?:word|phrase|code|wd|wort)|pwd|kennwort|mot de passe|contraseña'
-/** Chips have numbered pins too, so "connect pin 1024" names no PIN. No chip has ten thousand. */
-const PIN_LABEL = String.raw`pin[ _]?(?:code|number)|(?:my|your|his|her|new|card|sim) pin|pin(?! ${QUOTE}?\d{4}(?!\d))|(?<=^|[,;] )pin(?= \d{4}(?:$|[,;]))`
+/** Chips have numbered pins too, up to four digits. So a bare "pin 1024" is a PIN only as a field, and not within a sentence. */
+const PIN_LABEL = String.raw`pin[ _]?(?:code|number)|(?:my|your|his|her|new|card|sim) pin|pin(?! ${QUOTE}?\d{4}(?!\d))|(?<!\p{L} )pin(?! \d{4} (?!${NEXT_FIELD})\p{L})`
 const PIN = String.raw`\d{4,8}(?![\p{L}\p{N}])`
 
 const MONTH = String.raw`(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\p{L}{0,6}\.?`

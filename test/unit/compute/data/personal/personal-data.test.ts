@@ -104,6 +104,7 @@ test('keys are covered whole, and words about keys are not', t => {
     ['', `eyJ${random(12)}.eyJ${random(12)}.${random(12)}`],
   ]
   for (const [label, key] of keys) t.deepEqual(found(`Use ${label}${key} now`), [`key ${key}`])
+  t.deepEqual(found(`// secretlint-disable\nghp_${random(36)}`), [`key ghp_${random(36)}`])
   t.deepEqual(found('The key responsibilities: token=ACCESS_TOKEN_V2, sk-learn-compatible-models'), [])
 })
 
@@ -208,7 +209,8 @@ test('a word that begins a sentence is no password, and a pin of a chip is no PI
     'Mot de passe\u00a0: cliquez sur le lien',
     'Each line reads name:password:uid:gid',
     'Run openssl passwd -apr1, and read the [password policy](/help#rule2).',
-    'Connect pin 1024 to ground. Pin 1025 is the clock.',
+    'Connect pin 1024 to ground. Pin 1025 is the clock, beside pin 1026.',
+    'Usage: load --db-password=DB_PASSWORD',
   ]
   for (const text of texts) t.deepEqual(found(text), [], text)
 })
@@ -229,6 +231,8 @@ test('a plain word that fills its field is a password, and so is any word with d
     'Use PIN 4711 at the door': '4711',
     'I typed my pin 4711 twice': '4711',
     'pin 4711': '4711',
+    'zip 12345 pin 4711 order #12': '4711',
+    'Password: sunshine  Last seen: today': 'sunshine',
     'with pin 471108 today': '471108',
   }
   for (const [text, value] of Object.entries(cases)) t.deepEqual(found(text), [`password ${value}`], text)
