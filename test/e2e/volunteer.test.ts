@@ -88,7 +88,7 @@ withRemotePage(
     const diary = Array.from({ length: 200 }, (_, i) => JSON.stringify({ text: `${i} ${tinyText(200 + i)}` })).join(
       '\n',
     )
-    await page.getByText('Text to learn from').waitFor()
+    await page.getByRole('button', { name: 'Start training' }).waitFor()
     await pick('note.txt', 'Too short.')
     await page.getByRole('button', { name: 'Start training' }).click()
     await page.getByText('There is too little text').waitFor()
