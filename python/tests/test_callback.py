@@ -112,9 +112,9 @@ def test_a_callback_leaves_its_directory_only_for_another_training_after_the_end
 
     def stays(result, second, steps):
         joining = _joining.Joining(invitation, None, {})
-        first = joining.open(model, [], {"total_steps": 4}, None)
+        first = joining.open(model, [], {"total_steps": 4}, _joining.Framework())
         first.result = result
-        return joining.open(second, [], {"total_steps": steps}, None).directory == first.directory
+        return joining.open(second, [], {"total_steps": steps}, _joining.Framework()).directory == first.directory
 
     assert stays(None, network(), 4)
     assert stays("ended", model, 8)

@@ -5,6 +5,7 @@ import torch
 from torchmetrics import MeanMetric
 
 from murmur_mesh._frameworks.lightning_validation import LightningValidation
+from murmur_mesh._tensors.ranks import Site
 
 
 def test_the_module_s_metrics_stay_on_their_device():
@@ -31,7 +32,10 @@ def test_the_module_s_metrics_stay_on_their_device():
 
         def on_train_end(self):
             moves.clear()
-            self.found = LightningValidation(self.trainer, lightning.Callback)()["loss"], set(moves)
+            self.found = (
+                LightningValidation(self.trainer, lightning.Callback)(Site(self.device), ())["loss"],
+                set(moves),
+            )
 
         def configure_optimizers(self):
             return torch.optim.SGD(self.parameters())

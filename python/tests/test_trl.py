@@ -98,8 +98,8 @@ def test_the_reward_and_not_the_loss_judges_a_policy():
     data = {"train_dataset": questions(80), "eval_dataset": questions(16)}
     trl.GRPOTrainer(checkpoint(), rewarded, args, **data, callbacks=[murmur_mesh.MurmurCallback()]).train()
     site, _ = only_site()
-    assert site["after"]["loss"] == pytest.approx(1 - site["after"]["metrics"]["reward"])
-    assert site["after"]["loss"] < site["before"]["loss"]
+    assert (site["after"]["loss"], site["criterion"]) == (None, None)
+    assert site["after"]["metrics"]["reward"] > site["before"]["metrics"]["reward"]
 
 
 def with_adapter(site, folders):

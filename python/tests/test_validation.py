@@ -1,23 +1,24 @@
 """The callbacks take their trainer's own validation and metrics, and leave its training as it is."""
 
 import json
-import time
 import warnings
 from pathlib import Path
+from queue import SimpleQueue
 
 import lightning
 import pytest
 import torch
-from lightning.pytorch.callbacks import ModelCheckpoint
-from support import LOCAL, events
+from lightning.pytorch.callbacks import LambdaCallback, ModelCheckpoint
+from support import HANG_SECONDS, LOCAL, NETWORK, PATIENT, events, murmur, together
 from torch.utils.data import DataLoader
 from transformers import Trainer, TrainingArguments
 
 import murmur_mesh
 import murmur_mesh.lightning
-from murmur_mesh._frameworks.metrics import Criterion
 
 STEPS = 40
+# An entry for each batch of validation, which is all of it. It lies outside the model, and so is never restored.
+SCORED = []
 
 
 def rows(target):
@@ -27,16 +28,13 @@ def rows(target):
 class Model(lightning.LightningModule):
     """Training pulls its weight from 0 towards 4. Validation wants 1, and so gets worse after the first steps."""
 
-    def __init__(self, awaits_candidate=False):
+    def __init__(self):
         super().__init__()
-        self.awaits_candidate = awaits_candidate
         self.weight = torch.nn.Parameter(torch.zeros(1))
 
     def forward(self, labels):
-        # These steps would otherwise all be over before a busy peer has asked for a candidate.
-        is_waiting = self.awaits_candidate and self.training and 0.5 < self.weight.item() < 1.7
-        if is_waiting and not any(int(each.stem[-4:]) for each in Path("run/best").glob("*.safetensors")):
-            time.sleep(0.5)
+        if not self.training:
+            SCORED.append(self)
         noise = 0.01 * torch.randn(1) * self.training  # shows whether validation has drawn from the generator
         return {"loss": (self.weight + noise - labels).square().mean(), "logits": self.weight.expand(len(labels))}
 
@@ -51,69 +49,127 @@ class Model(lightning.LightningModule):
         return torch.optim.SGD(self.parameters(), 0.02)
 
 
-def with_trainer(model, options=None, monitor="loss"):
+def with_trainer(model, callback=None, monitor="loss", sets=None, **more):
     often = {"eval_strategy": "steps", "eval_steps": 4, "logging_steps": 1, "per_device_eval_batch_size": 200}
     plain = {"optim": "sgd", "learning_rate": 0.02, "lr_scheduler_type": "constant", "max_grad_norm": 0}
     quiet = {"use_cpu": True, "report_to": "none", "disable_tqdm": True, "save_strategy": "no"}
-    args = TrainingArguments("out", max_steps=STEPS, metric_for_best_model=monitor, **often, **plain, **quiet)
+    args = TrainingArguments("out", max_steps=STEPS, metric_for_best_model=monitor, **often | plain | quiet | more)
     trainer = Trainer(
         model,
         args,
         train_dataset=rows(4.0),
-        eval_dataset=rows(1.0),
+        eval_dataset=dict.fromkeys(sets, rows(1.0)) if sets else rows(1.0),
         compute_metrics=lambda found: {"height": found.predictions.mean() / 4},
-        callbacks=[murmur_mesh.MurmurCallback(directory="run", **options)] if options else [],
+        callbacks=[callback(murmur_mesh.MurmurCallback)] if callback else [],
     )
     trainer.train()
     return [(each["step"], each["eval_loss"]) for each in trainer.state.log_history if "eval_loss" in each]
 
 
-def with_lightning(model, options=None, monitor="loss"):
+def with_lightning(model, callback=None, monitor="loss", others=()):
     seen = []
-    note = lightning.pytorch.callbacks.LambdaCallback(
+    note = LambdaCallback(
         on_validation_end=lambda trainer, _: seen.append((trainer.global_step, trainer.callback_metrics["val_loss"]))
     )
     saver = ModelCheckpoint(monitor=f"val_{monitor}", mode="min" if monitor == "loss" else "max")
-    own = [murmur_mesh.lightning.MurmurCallback(directory="run", **options)] if options else []
+    own = [callback(murmur_mesh.lightning.MurmurCallback)] if callback else []
     quiet = {"logger": False, "enable_progress_bar": False, "num_sanity_val_steps": 0, "accelerator": "cpu"}
     torch.manual_seed(0)
-    trainer = lightning.Trainer(max_steps=STEPS, val_check_interval=4, callbacks=[*own, note, saver], **quiet)
+    trainer = lightning.Trainer(max_steps=STEPS, val_check_interval=4, callbacks=[*own, note, saver, *others], **quiet)
     trainer.fit(model, DataLoader(rows(4.0), 4), DataLoader(rows(1.0), 200))
     return [(step, float(loss)) for step, loss in seen]
 
 
-def report():
-    return json.loads(Path("run/report.json").read_text())
+def alone(**options):
+    return lambda kind: kind(directory="run", **LOCAL | options)
+
+
+def report(directory="run"):
+    return json.loads(Path(directory, "report.json").read_text())
+
+
+def in_a_pair(joiner_options=None, algorithm="pairwise", **joiner):
+    """Lightning starts a run in run/, and Trainer joins it. Returns their models."""
+    models, invitations, made = [Model(), Model()], SimpleQueue(), []
+    options = {**NETWORK, "wait_for": 2}
+
+    def founder(kind):
+        made.append(kind(directory="run", settings=PATIENT | {"averaging.algorithm": algorithm}, **options))
+        return made[0]
+
+    def join(kind):
+        return kind(invitations.get(timeout=HANG_SECONDS), directory="joined", **options | (joiner_options or {}))
+
+    invite = LambdaCallback(on_train_start=lambda *_: invitations.put(made[0].swarm.invitation))
+    fits = lambda: with_lightning(models[0], founder, others=[invite]), lambda: with_trainer(models[1], join, **joiner)
+    together(lambda fit: fit(), fits)
+    return models
 
 
 @pytest.mark.parametrize("fit", [with_trainer, with_lightning])
-def test_the_trainers_validation_fills_the_report_and_chooses_the_model_without_a_trace_in_the_trainer(fit):
+def test_the_trainers_own_validations_fill_the_report_and_choose_the_model(fit):
     plain = fit(Model())
-    own = fit(model := Model(awaits_candidate=True), LOCAL)
+    own = fit(model := Model(), alone(settings={"evaluation.every": 3}))
     assert own[:-1] == plain[:-1]  # the last is of the delivered model
-    assert (model.weight.item() - 1) ** 2 < 0.5 < 4 < plain[-1][1]
+    assert (model.weight.item() - 1) ** 2 == pytest.approx(min(loss for _, loss in plain), abs=1e-6)
+    assert SCORED.count(model) == len(plain) + 3  # the starting, the final and the best model
     (site,) = report()["sites"]
     assert site["before"] == {"loss": 1, "exactMatch": None, "count": 200, "metrics": {"height": 0}}
-    assert site["after"]["loss"] == pytest.approx(plain[-1][1])
-    recorded = {(each["step"], round(each["loss"], 3)) for each in events("run", "evaluation")}
-    assert recorded & {(step, round(loss, 3)) for step, loss in plain[:-1]}
+    assert site["curve"] == [[step, pytest.approx(loss)] for step, loss in [(0, 1), *plain]]
     if fit is with_lightning:
         assert site["logged"]["height"] == pytest.approx([0.23, 3.13], abs=0.05)
 
 
 @pytest.mark.parametrize("fit", [with_trainer, with_lightning])
-def test_the_metric_that_the_script_watches_decides_instead_of_the_loss(fit):
-    fit(model := Model(), LOCAL, monitor="height")
+def test_the_metric_that_the_script_watches_decides_and_keeps_its_name_and_direction(fit):
+    fit(model := Model(), alone(), monitor="height")
     assert model.weight.item() > 3
-    after = report()["sites"][0]["after"]
-    assert after["loss"] == pytest.approx(1 - model.weight.item() / 4)
-    assert after["metrics"]["trainer loss"] > 4
+    (site,) = report()["sites"]
+    assert site["criterion"] == {"name": "height", "isHigherBetter": True}
+    assert site["after"]["metrics"] == {"height": pytest.approx(model.weight.item() / 4)}
+    assert site["after"]["loss"] == pytest.approx((model.weight.item() - 1) ** 2)
+    assert "overfits" not in site
+
+
+def test_a_monitor_that_validation_does_not_yield_leaves_the_final_model_and_says_so():
+    model = Model()
+    model.on_train_batch_start = lambda *_: model.log("val_other", 1.0)
+    with pytest.warns(murmur_mesh.MurmurWarning, match="does not yield val_other"):
+        with_lightning(model, alone(), monitor="other")
+    assert model.weight.item() > 3
+    assert "name a metric in metric_for_best_model" in " ".join(murmur("report", "run").stdout.split())
+
+
+@pytest.mark.parametrize("algorithm", ["pairwise", "sparse"])
+def test_partners_score_each_others_best_models_only_at_the_end_and_deliver_the_same(algorithm):
+    models = in_a_pair(algorithm=algorithm, save_strategy="steps", save_steps=4, load_best_model_at_end=True)
+    assert models[0].weight.item() == models[1].weight.item() == pytest.approx(1, abs=0.5)
+    assert report()["bestModel"] == report("joined")["bestModel"]
+    # Beside the trainer's own: the start, the model before and after the final mean, and each site's best.
+    assert max(map(SCORED.count, models)) <= STEPS // 4 + 5
+
+
+def test_sites_with_other_criteria_are_told_and_a_site_sends_only_known_names():
+    named = {"share_metrics": ["eval_public_loss"]}
+    models = in_a_pair(named, monitor="acme_clinic_height", sets=["acme_clinic", "public"])
+    assert models[0].weight.item() == models[1].weight.item() > 2
+    for directory in "run", "joined":
+        (told,) = [each["message"] for each in events(directory, "warning") if each["reason"] == "criterion-differs"]
+        assert "a higher validation height" in told
+    rows_at = {
+        place: next(site for site in report(place)["sites"] if site["criterion"]["name"] == "height")
+        for place in ("run", "joined")
+    }
+    assert set(rows_at["run"]["after"]["metrics"]) == {"height", "public_loss"}
+    assert "acme_clinic_loss" in rows_at["joined"]["after"]["metrics"]
+    assert not [file for file in Path("run").rglob("*") if file.is_file() and b"acme" in file.read_bytes()]
+    assert not any(site.get("logged") for site in report("joined")["sites"])
 
 
 def test_a_site_that_withholds_its_losses_tells_its_peer_no_metric_and_is_not_warned():
     with warnings.catch_warnings():
         warnings.filterwarnings("error", ".*`evaluate`")
-        with_lightning(Model(), LOCAL | {"share_loss": False})
+        with_lightning(Model(), alone(share_loss=False))
     (site,) = report()["sites"]
     assert (site["after"], site.get("logged"), events("run", "evaluation")) == (None, None, [])
 
@@ -128,8 +184,10 @@ def test_a_validation_that_only_the_peer_would_run_does_not_fail_the_script():
 
 
 def test_any_names_and_values_of_metrics_fit_the_report():
-    odd = {"eval_exact_match": 81, "eval_runtime": 2, "eval_kl": float("nan"), "eval_text": "a", "eval_count": 0.5}
-    many = {f"eval_{'long é' * 9}{index}": index for index in range(9)}
-    found = Criterion("eval_f1", is_greater_better=True).evaluation(odd | many | {"eval_f1": 0.75})
-    assert list(murmur_mesh._loop.evaluation.checked(found))[:2] == ["f1", "exact match"]
-    assert found["loss"] == 0.25
+    odd = {"exact_match": 81, "runtime": 2, "kl": float("nan"), "text": "a", "count": 0.5, "f1": 75}
+    many = {f"{'long é' * 9}{index}": index for index in range(9)}
+    args = TrainingArguments("out", max_steps=1, metric_for_best_model="f1", use_cpu=True, save_strategy="no")
+    data = {"train_dataset": rows(4.0), "eval_dataset": rows(1.0)[:1], "compute_metrics": lambda _: many | odd}
+    Trainer(Model(), args, callbacks=[alone()(murmur_mesh.MurmurCallback)], **data).train()
+    metrics = report()["sites"][0]["after"]["metrics"]
+    assert (list(metrics.items())[:2], len(metrics)) == ([("f1", 75), ("exact match", 81)], 8)

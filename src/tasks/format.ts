@@ -37,6 +37,16 @@ export function formatMetrics(metrics: Readonly<Record<string, number>> = {}, of
     .join('')
 }
 
+/** Formats a validation's loss and metrics. A user's trainer may have validated without a loss. */
+export function formatValidation(
+  lossText: string | false,
+  metrics: Readonly<Record<string, number>> | undefined,
+  ofTokens: boolean,
+): string {
+  const others = formatMetrics(metrics, ofTokens)
+  return lossText ? lossText + others : others.slice(', '.length)
+}
+
 export function formatPercent(fraction: number): string {
   return `${Math.round(fraction * 100)}%`
 }

@@ -170,7 +170,7 @@ export const FIELDS: Record<string, Classified> = {
     protocol: `version plan progress progress.step progress.onlyHere progress.isStepping progress.done model vitals isOrdered wait
       delivery dropped unreachable departures peer signature parts finalShards result result.missing
       result.missing.peer result.missing.name result.quorum result.scores run follow report same
-      doneWithin isFull result.account result.missed result.missed.peer result.missed.share`,
+      doneWithin isFull validatesItself hasOffered result.account result.missed result.missed.peer result.missed.share`,
     setup: 'classes',
     size: 'plan.examples',
     amount: 'plan.steps plan.weight',
@@ -179,7 +179,7 @@ export const FIELDS: Record<string, Classified> = {
     decisions:
       'reloadedAt diverged diverged.step diverged.recovers stoppedAt result.missing.reason result.missed.reason',
     training: 'gradientNorm',
-    validation: 'validation validation.step validation.loss',
+    validation: 'validation validation.step validation.loss criterion',
   },
   'run/records/report-schema': {
     protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host account',
@@ -191,7 +191,7 @@ export const FIELDS: Record<string, Classified> = {
     decisions: 'stoppedAt otherModel missing bestModel isOffered isStart',
     candidates: 'best finalLoss accuracy finalAccuracy noise',
     validation:
-      'before after loss exactMatch count metrics generated foreignLabels curve withoutExpert withoutExpert.loss withoutExpert.exactMatch',
+      'before after loss exactMatch count metrics generated foreignLabels curve withoutExpert withoutExpert.loss withoutExpert.exactMatch criterion isHigherBetter isStrict sharedMetrics',
     training: 'incidents kind step overfits logged',
     statistics: 'skipped',
   },
@@ -205,10 +205,10 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'type',
   },
   'peer/recovery/rollback/candidate-protocol': {
-    protocol: 'run rollbacks isLast logs generation scores scores.peer',
+    protocol: 'run rollbacks isLast kept kept.step logs generation scores scores.peer',
     model: 'model holds',
     timing: 'pauseMs',
     amount: 'weight',
-    candidates: 'score loss before',
+    candidates: 'score loss before kept.isStart',
   },
 }

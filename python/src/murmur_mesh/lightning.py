@@ -23,7 +23,7 @@ from ._frameworks.joining import (
     vote_to_stop,
 )
 from ._frameworks.lightning_validation import LightningValidation
-from ._frameworks.metrics import LoggedMetrics, tell_validation
+from ._frameworks.metrics import LoggedMetrics
 from ._loop.batches import Batches
 from ._loop.declared import Schedule, advance
 from ._model.tokenizer import find_tokenizer
@@ -60,6 +60,7 @@ class MurmurCallback(pl.Callback):
         self._schedules: list[Schedule] = []
         self._missing: SiteMissing | None = None
         self._validation: LightningValidation | None = None
+        self._validated: dict[str, Any] | None = None
         self._logged: LoggedMetrics | None = None
 
     def state_dict(self) -> dict[str, Any]:
@@ -89,7 +90,8 @@ class MurmurCallback(pl.Callback):
         validation = LightningValidation(trainer, pl.Callback) if trainer.enable_validation else None
         opened = self._joining.open(module, trainer.optimizers, defaults, Framework(validation))
         self.swarm = self._resources.enter_context(opened)
-        self._validation = validation if self.swarm._training.validates_by_default else None
+        self._validation = validation if self.swarm._training.own_validation else None
+        self._validated = None
         self._logged = LoggedMetrics(self.swarm)
         self._is_open, self._shifts = True, self.swarm._connection.may_repeat_sums
         self.swarm._turns.while_waiting = partial(_exit_on_sigterm, trainer)
@@ -119,6 +121,10 @@ class MurmurCallback(pl.Callback):
 
     def on_train_batch_start(self, trainer: pl.Trainer, module: pl.LightningModule, batch: Any, batch_idx: int) -> None:
         if self.swarm and self._is_open:
+            # Only now have all hooks put back the weights that they may have swapped for the validation.
+            validated, self._validated = self._validated, None
+            if self._validation and validated is not None:
+                self._validation.tell(self.swarm, validated)
             self._renew_estimate(self.swarm, trainer)
             for schedule in self._schedules:
                 schedule.step = self.swarm.steps
@@ -145,8 +151,7 @@ class MurmurCallback(pl.Callback):
             trainer.should_stop |= is_due
 
     def on_validation_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
-        if self.swarm and self._is_open and self._validation and (own := self._validation.of_own()):
-            tell_validation(self.swarm, own)
+        self._validated = dict(trainer.callback_metrics)
 
     def on_train_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         self._close()

@@ -14,8 +14,8 @@ import {
   formatCount,
   formatDuration,
   formatLoss,
-  formatMetrics,
   formatPercent,
+  formatValidation,
 } from '../../tasks/format.ts'
 import type {
   CheckpointInspection,
@@ -112,7 +112,11 @@ function recordLines(
     [
       'validation',
       validation &&
-        `${formatLoss(validation.last)}, from ${formatLoss(validation.first)}${formatMetrics(records.metrics, ofTokens)}`,
+        formatValidation(
+          Number.isFinite(validation.last) && `${formatLoss(validation.last)}, from ${formatLoss(validation.first)}`,
+          records.metrics,
+          ofTokens,
+        ),
     ],
     ['speed', rate === undefined ? undefined : `${formatCount(rate)} ${unit}s/s`],
     ['training', share === undefined ? undefined : `${formatPercent(share)} of the time after warm-up`],

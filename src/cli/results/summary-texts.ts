@@ -67,7 +67,7 @@ export function averagedText(times: number | undefined): string | undefined {
 
 /** Says which model the commands will take from the directory, where best/ has a lower loss than the final one. */
 export function bestText(
-  { best, report }: PeerSummary,
+  { best, report, peer }: PeerSummary,
   { model }: RunSpecification,
   directory: string,
 ): string | undefined {
@@ -75,7 +75,7 @@ export function bestText(
   if (report?.bestModel && !best?.isUsed) return lacksBestText(folder)
   if (!best) return undefined
   const users = model.kind === 'external' ? 'the loop and murmur_mesh.load' : 'serve, export, generate and evaluate'
-  const found = bestModelText(best, folder)
+  const found = bestModelText(best, folder, report?.sites.find(({ id }) => id === peer)?.criterion)
   return best.isUsed
     ? `${found}, so ${users} use it; for the final model, pass ${join(directory, 'checkpoints')}`
     : `${found}; ${users} use the final model unless you pass that folder`

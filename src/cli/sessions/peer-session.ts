@@ -25,7 +25,7 @@ import { runFeatures } from '../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { predictsTokens, trainsTogether } from '../../run/specification/sites.ts'
 import { notComparedText } from '../../tasks/facts/report-text.ts'
-import { costText, formatCount, formatLoss, formatMetrics } from '../../tasks/format.ts'
+import { costText, formatCount, formatLoss, formatValidation } from '../../tasks/format.ts'
 import type { ComputeOptions } from '../../tasks/options.ts'
 import { hasSecretAccess } from '../../tasks/secrets.ts'
 import { stalenessText } from '../../tasks/staleness-text.ts'
@@ -273,7 +273,7 @@ async function outcomeText(
   { time, trains = true }: { time: TimeSpent; trains?: boolean },
 ): Promise<() => string> {
   const report = summary.report && (await wholeReport(summary.report, directory))
-  const before = report?.sites.find(({ id }) => id === peer)?.before?.loss
+  const before = report?.sites.find(({ id }) => id === peer)?.before?.loss ?? undefined
   return () => {
     const { shards, validation, checkpoint, finalMean } = summary
     const cost = summary.lastStep && summary.cost && costOf(summary.cost)
@@ -282,7 +282,7 @@ async function outcomeText(
       trains ? lengthText(summary, specification) : 'This member kept the model and did not train',
       shards.some(isExpert) && `hosted ${shards.filter(isExpert).join(', ')}`,
       validation &&
-        `validation loss ${validationText(validation, before)}${formatMetrics(validation.last.metrics, predictsTokens(specification))}`,
+        `validation ${formatValidation(Number.isFinite(validation.last.loss) && `loss ${validationText(validation, before)}`, validation.last.metrics, predictsTokens(specification))}`,
       summary.lastStep?.privacy && privacyText(summary.lastStep.privacy),
       finalMean && finalMeanText(finalMean),
       isPartlyAveraged(times) && averagedText(times),

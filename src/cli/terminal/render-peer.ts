@@ -99,7 +99,7 @@ function lossLine(state: PeerSummary, { peers }: SwarmState, columns: number): S
   const fields: Span[][] = []
   const recent = peers.find(({ id }) => id === state.peer)?.loss
   if (lastStep) fields.push([span(formatLoss(recent ?? lastStep.loss), 'strong')])
-  if (validation) {
+  if (validation && Number.isFinite(validation.last.loss)) {
     fields.push([span('validation ', 'faint'), span(formatLoss(validation.last.loss), 'good')])
     const first = formatLoss(validation.first.loss)
     if (validation.first !== validation.last) fields.push([span(`from ${first}`, 'faint')])

@@ -10,8 +10,8 @@ import {
   formatCount,
   formatDuration,
   formatLoss,
-  formatMetrics,
   formatPercent,
+  formatValidation,
   printable,
 } from '../../tasks/format.ts'
 import { measuredStalenessText } from '../../tasks/staleness-text.ts'
@@ -32,7 +32,7 @@ export function renderPlain(state: PeerSummary, run: RunLength, unit: DataUnit =
     length.steps === undefined ? `step ${step}` : `step ${step}/${length.steps}`,
     length.tokens !== undefined && progressText(state, length, unit),
     lastStep && `loss ${formatLoss(recentLoss ?? lastStep.loss)}`,
-    validation && `validation ${formatLoss(validation.last.loss)}`,
+    validation && Number.isFinite(validation.last.loss) && `validation ${formatLoss(validation.last.loss)}`,
     lastStep?.privacy && privacyText(lastStep.privacy),
     rate !== undefined && `${formatCount(rate)} ${unit}s/s`,
     membership.live > 1 && `${membership.live} live`,
@@ -72,7 +72,7 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return `${printable(nameOf(event.peer))} ${event.change}, ${event.live} live`
     case 'evaluation':
       return printable(
-        `step ${event.step}  validation ${formatLoss(event.loss)}${formatMetrics(event.metrics, ofTokens)}`,
+        `step ${event.step}  validation ${formatValidation(Number.isFinite(event.loss) && formatLoss(event.loss), event.metrics, ofTokens)}`,
       )
     case 'warning':
       return printable(`warning: ${event.message}`)

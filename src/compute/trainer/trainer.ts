@@ -88,6 +88,8 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
 export interface ScoreInit {
   /** Whether the vector is first filled with the trainer's own parameters. */
   captures: boolean
+  /** Whether the trainer has made its last step. @default false */
+  isOver?: boolean | undefined
   /** A trainer with `siteState` awaits this before its next step. */
   whileHeld?: (() => Promise<void>) | undefined
 }
@@ -269,6 +271,8 @@ export interface StepReport {
 export interface Evaluation extends Omit<Measurement, 'best'> {
   /** Present if the model keeps answering with labels that this site never uses. */
   foreignLabels?: ForeignLabels | undefined
+  /** Present if a user's trainer validates without one loss. `loss` is then NaN. */
+  lacksLoss?: true | undefined
   /** The number of examples that were measured. @default unknown */
   count?: number | undefined
   step: number

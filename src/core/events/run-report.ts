@@ -12,9 +12,20 @@ export type MissingReason =
   | 'left'
   | 'removed'
 
+/** The number by which a user's trainer tells a better model from a worse one. */
+export interface Criterion {
+  /** `loss`, or the name of a metric. */
+  name: string
+  /** @default lower is better */
+  isHigherBetter?: true | undefined
+  /** Present if the trainer would end with its best model, however small the lead. */
+  isStrict?: true | undefined
+}
+
 /** How one model does on one site's validation data. */
 export interface Score {
-  loss: number
+  /** Null where a user's trainer validates without one loss. */
+  loss: number | null
   /** Share of the examples whose answer greedy decoding reproduces; null for data without answers. */
   exactMatch: number | null
   /** The number of validation examples; null if unknown. */
@@ -52,7 +63,7 @@ export interface BestScore {
   model: string
   /** The site's own step at which the best model was taken. */
   step: number
-  /** The best model's validation loss. Like `finalLoss`, it is null without validation data. */
+  /** The best model's value of the site's criterion. Like `finalLoss`, it is null without validation data. */
   loss: number | null
   finalLoss: number | null
   /** The best model's accuracy. Like `finalAccuracy`, it is set only for classes, short answers and the starting model. */
@@ -87,6 +98,10 @@ export interface SiteScores {
   withheld: boolean
   /** The site's validation loss during the run. */
   curve: [step: number, loss: number][]
+  /** What chooses the best model at this site; null if its script has declared nothing. @default the loss */
+  criterion?: Criterion | null | undefined
+  /** The only metrics that may leave the site. Only the site's own row has this list. @default all */
+  sharedMetrics?: string[] | undefined
   /** What a user's trainer logged on training batches, such as a reward: its means early and late in the run. */
   logged?: Record<string, [first: number, last: number]> | undefined
   /** The latest incidents of each kind; absent if there were none. */

@@ -29,6 +29,7 @@ export type WarningReason =
   | 'tensors-differ'
   | 'meanings-unchecked'
   | 'template-differs'
+  | 'criterion-differs'
   | 'site-away'
   | 'site-dropped'
   | 'joined-late'

@@ -16,12 +16,12 @@ export const WHOLE = 1 - NEGLIGIBLE
 
 /** Returns what a site's scores say of its held-out data; undefined if they have no validation. */
 export function heldOutOf({ before, after, curve, measuredLate }: SiteScores): HeldOut | undefined {
-  if (!after) return undefined
+  if (!after || after.loss === null) return undefined
   const rounded = (loss: number): number => Number(loss.toPrecision(4))
   return {
     step: curve.at(-1)?.[0] ?? 0,
     loss: rounded(after.loss),
-    ...(before && !measuredLate && { first: rounded(before.loss) }),
+    ...(typeof before?.loss === 'number' && !measuredLate && { first: rounded(before.loss) }),
     lowest: rounded(Math.min(after.loss, ...curve.map(([, loss]) => loss))),
   }
 }

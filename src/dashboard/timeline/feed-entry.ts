@@ -48,8 +48,11 @@ function lineOf(event: Recorded, nameOf: (peer: string) => string): Line | undef
       return { kind: 'state', text: `${event.kind} at step ${event.step}` }
     case 'checkpoint':
       return { kind: 'checkpoint', text: `checkpoint of step ${event.step}` }
-    case 'evaluation':
-      return { kind: 'evaluation', text: `validation loss ${event.loss.toFixed(4)} at step ${event.step}` }
+    case 'evaluation': {
+      // A trainer that validates without a loss names its criterion first.
+      const [name, value] = (!Number.isFinite(event.loss) && Object.entries(event.metrics)[0]) || ['loss', event.loss]
+      return { kind: 'evaluation', text: `validation ${name} ${value.toFixed(4)} at step ${event.step}` }
+    }
     case 'warning':
       return { kind: 'warning', text: event.message, level: 'warning' }
     case 'exchange': {

@@ -4,6 +4,7 @@ import { awaitedText } from '../../core/events/wait.ts'
 import { median } from '../../core/math/median.ts'
 import { splitIndexOf } from '../../core/model/shard-layout.ts'
 import { costOf } from '../../run/records/cost-totals.ts'
+import { betterText } from '../../run/records/criterion.ts'
 import { limitText } from '../../run/records/delivery-text.ts'
 import { shardNotes } from '../../run/records/result-text.ts'
 import { servesOthers } from '../../run/records/run-length.ts'
@@ -100,7 +101,7 @@ const shardsOf = ({ summary, heartbeat, shards }: PeerRecord): readonly string[]
 /** Returns the final model's loss at a site. Its last heartbeat, and its last validation, may be of an earlier model. */
 function reportedLoss({ peers }: Swarm, id: string): number | undefined {
   const { report } = peers.values().find(({ summary }) => summary?.report)?.summary ?? {}
-  return report?.sites.find(site => site.id === id)?.after?.loss
+  return report?.sites.find(site => site.id === id)?.after?.loss ?? undefined
 }
 
 const stepOf = ({ summary, heartbeat }: PeerRecord): number => Math.max(summary?.step ?? 0, heartbeat?.status.step ?? 0)
@@ -158,7 +159,7 @@ function modelNote({ summary }: PeerRecord): Pick<PeerState, 'modelNote'> {
   const sentences = [
     overfits && 'The model overfitted',
     best &&
-      `${best.isStart ? 'Training gained nothing. The starting model' : `The model of step ${best.step}`}, in best/, ${best.isUsed ? 'is better and is used' : 'has a lower validation loss'}`,
+      `${best.isStart ? 'Training gained nothing. The starting model' : `The model of step ${best.step}`}, in best/, ${best.isUsed ? 'is better and is used' : `has a ${betterText(report?.sites.find(({ id }) => id === summary?.peer)?.criterion)}`}`,
   ].filter(Boolean)
   return sentences.length > 0 ? { modelNote: sentences.join('. ') } : {}
 }

@@ -76,7 +76,8 @@ export class Disclosure {
  * Returns a site's row of the report without what may not leave the site, in a message or in a file that is meant to be
  * passed on.
  */
-export function shareable<T extends SiteScores>(site: T): T {
+export function shareable<T extends SiteScores>(own: T): T {
+  const site = withSharedMetrics(own)
   const choices = { isPrivate: site.privacy !== undefined, sharesMetrics: !site.withheld }
   const incidents = site.incidents?.filter(({ kind }) => maySend(kind === 'spike' ? 'training' : 'validation', choices))
   return {
@@ -85,11 +86,27 @@ export function shareable<T extends SiteScores>(site: T): T {
       before: null,
       after: null,
       curve: [],
+      ...(site.criterion !== undefined && { criterion: undefined }),
       ...(site.best && { best: undefined }),
     }),
     ...(site.overfits && !maySend('training', choices) && { overfits: undefined }),
     ...(incidents && { incidents }),
     ...(site.logged && !maySend('training', choices) && { logged: undefined }),
+  }
+}
+
+/** The names of a trainer's numbers may be those of its customers or data sets, so only the listed ones leave. */
+function withSharedMetrics<T extends SiteScores>(site: T): T {
+  const { sharedMetrics, before, after, logged } = site
+  if (!sharedMetrics) return site
+  const listed = <V>(all: Record<string, V>): Record<string, V> =>
+    Object.fromEntries(Object.entries(all).filter(([name]) => sharedMetrics.includes(name)))
+  return {
+    ...site,
+    sharedMetrics: undefined,
+    before: before && { ...before, metrics: listed(before.metrics) },
+    after: after && { ...after, metrics: listed(after.metrics) },
+    logged: logged && listed(logged),
   }
 }
 

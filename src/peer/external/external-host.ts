@@ -33,7 +33,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 import { rulesOf } from '../member/rules.ts'
 import type { LoopNews, LoopNotes, Reading } from '../member/vitals.ts'
 import { CommonStatistics } from './common-statistics.ts'
-import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
+import type { ExternalEvaluation, ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import { LoopRests } from './loop-rests.ts'
 import type { MemoryNeed } from './memory-need.ts'
 import { roundingOf } from './rounding.ts'
@@ -94,6 +94,8 @@ export class ExternalHost implements PeerTrainer {
   readings: readonly Reading[] = []
   readonly notes: LoopNotes = {}
   onNotes: (() => void) | undefined
+  /** Takes a validation that the loop has made unasked. A loop that `waits` does so until this resolves. Must not reject. */
+  onValidated: ((evaluation: Evaluation, waits: boolean) => Promise<void>) | undefined
   readonly recover?: () => Promise<void>
   /**
    * The model's statistics, such as batch normalization's running means, in runs that hold them equal at all sites by
@@ -185,7 +187,14 @@ export class ExternalHost implements PeerTrainer {
       evaluatesFirst: trainer.evaluatesFirst,
       skipsSteps: plan?.skips || (averagesGradients && plan?.resumes && !trainer.progress),
     }
-    trainer.connect?.({ note: notes => this.#note(notes), discard: cause => this.discard(cause) })
+    trainer.connect?.({
+      note: notes => this.#note(notes),
+      discard: cause => this.discard(cause),
+      validated: (result, release) => {
+        const noting = this.onValidated?.(this.#evaluationOf(result, result.step), release !== undefined)
+        void Promise.resolve(noting).finally(release)
+      },
+    })
     if (trainer.evaluate) this.evaluate = signal => this.#evaluations.run(() => this.#evaluate(signal), signal)
   }
 
@@ -306,7 +315,7 @@ export class ExternalHost implements PeerTrainer {
    */
   score(
     parameters: LongVector,
-    { captures, whileHeld }: ScoreInit,
+    { captures, whileHeld, isOver }: ScoreInit,
     signal: AbortSignal,
   ): Promise<Evaluation | undefined> {
     const score = async (): Promise<Evaluation | undefined> => {
@@ -315,7 +324,8 @@ export class ExternalHost implements PeerTrainer {
       if (whileHeld) await abortable(whileHeld(), signal)
       return evaluation
     }
-    return this.#rests.during(() => this.#evaluations.run(() => this.#turns.run(score, signal), signal), signal)
+    const task = () => this.#evaluations.run(() => this.#turns.run(score, signal), signal)
+    return isOver ? task() : this.#rests.during(task, signal)
   }
 
   async #evaluateAt(parameters: LongVector, captures: boolean, signal: AbortSignal): Promise<Evaluation> {
@@ -339,8 +349,13 @@ export class ExternalHost implements PeerTrainer {
 
   async #evaluate(signal: AbortSignal | undefined): Promise<Evaluation> {
     const result = await this.#trainer.evaluate!(signal)
-    const { loss, count, metrics = {} } = typeof result === 'number' ? { loss: result } : result
-    return { loss, metrics, ...(count !== undefined && { count }), step: this.paged.step, tokens: 0 }
+    return this.#evaluationOf(typeof result === 'number' ? { loss: result } : result, this.paged.step)
+  }
+
+  #evaluationOf({ loss, count, metrics = {} }: ExternalEvaluation, step: number): Evaluation {
+    // A validation that has failed yields no metrics either.
+    const lacksLoss = this.notes.lacksLoss && Object.keys(metrics).length > 0
+    return { loss, metrics, ...(count !== undefined && { count }), ...(lacksLoss && { lacksLoss }), step, tokens: 0 }
   }
 
   allocate(length: number): Float32Array<SharedArrayBuffer> {

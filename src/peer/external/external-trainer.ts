@@ -103,6 +103,11 @@ interface ExternalSteps {
 export interface LoopListener {
   note(notes: LoopNotes): void
   /**
+   * Gives the result of a validation that the loop has made unasked.
+   * @param release given by a loop that makes no step until this is called, so that its model can be kept as the best
+   */
+  validated(result: ExternalEvaluation & { step: number }, release?: () => void): void
+  /**
    * Says that the loop's parameters must not be shared. The peer writes the common model and calls `recover`, or else
    * fails. Under `pairwise`, weights that all sites have reloaded stay.
    */

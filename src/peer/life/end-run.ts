@@ -30,7 +30,7 @@ export async function endRun(site: LocalSite, signal: AbortSignal): Promise<void
   const kept = ending.isMean || ending.refusedMean ? undefined : await keepers.adoptFinal(recovery, signal)
   const waitMs = resultsMs(site)
   const shards = await hosting.assemble(waitMs, signal)
-  const { scores, version } = await scoreFinalModel(site, ending, kept, signal)
+  const { scores, version } = await scoreFinalModel(site, { ending, kept, waitMs }, signal)
   const ended = { ...init, ...progress, ending, scores, kept, shards, waitMs }
   const result = await conclude(components, member, ended, signal)
   await tryBestShards(site, result, waitMs, signal)
@@ -60,8 +60,7 @@ function resultsMs({ components, init, hosting }: LocalSite): number {
 /** @returns this site's scores, and the model's version if that tells whose steps it holds */
 async function scoreFinalModel(
   { components, member, hosting, progress, scorecard, validation, restorePoints }: LocalSite,
-  ending: Ending,
-  kept: RunReport | undefined,
+  { ending, kept, waitMs }: { ending: Ending; kept: RunReport | undefined; waitMs: number },
   signal: AbortSignal,
 ): Promise<{ scores: SiteScores; version: ModelVersion | undefined }> {
   // The other parts of a model may have taken their final mean only now.
@@ -73,6 +72,7 @@ async function scoreFinalModel(
   if (version) scores.steps = stepsOf(version, components.transport.id)
   // A later stage works on the others' batches, which they count.
   if (!member.hasText) scores.steps = null
+  if (!kept) await restorePoints.compareOwnBest(waitMs, signal)
   const best = await restorePoints.finalScore()
   if (best) scores.best = best
   return { scores, version }

@@ -1,6 +1,7 @@
 import type { Evaluation } from '../../compute/trainer/trainer.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
+import { valueIn } from '../../run/records/criterion.ts'
 import { familyOf } from '../common-model/family.ts'
 import { VersionWatch } from '../connection/version-watch.ts'
 import { Keepers } from '../ending/keeping/keepers.ts'
@@ -119,6 +120,9 @@ export class LocalSite {
       { ...site, recovery: this.recovery, incidents, candidates: common, firstStep },
       specification,
     )
+    progress.agreement.watchValidations(async (evaluation, waits) => {
+      if ((await this.validation.onLoopsOwn(evaluation)) && waits) await this.restorePoints.onLoopsOwn(evaluation)
+    })
     const steering: Steering = new Steering({ ...site, writer }, specification)
     this.recorder = new StepRecorder(site)
     this.services = combineServices([
@@ -173,6 +177,9 @@ export class LocalSite {
 
   #onValidation(evaluation: Evaluation | undefined): void {
     this.services.onValidation(evaluation)
-    if (evaluation && this.progress.disclosure.allows('validation')) this.progress.ownProgress.onValidation(evaluation)
+    const { disclosure, ownProgress } = this.progress
+    const loss = valueIn(evaluation, this.scorecard.scores.criterion ?? undefined)
+    if (loss !== undefined && disclosure.allows('validation'))
+      ownProgress.onValidation({ step: evaluation!.step, loss })
   }
 }

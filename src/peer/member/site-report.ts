@@ -3,6 +3,7 @@ import { accountSchema } from '../../core/events/account.ts'
 import { declareProtocol, declareTopic } from '../../core/mesh/protocols.ts'
 import { finalShards, shardClaims } from '../../run/checkpoint/shard-claims.ts'
 import {
+  criterionSchema,
   deliverySchema,
   measured,
   missingReason,
@@ -63,9 +64,15 @@ export const siteReport = z.object({
   vitals: vitalsSchema.optional().catch(undefined),
   /** The classes of the site's data, if it is a user's own loop that knows them. */
   classes: classesSchema.optional().catch(undefined),
+  /** What chooses the site's best model; null if its script has declared nothing. @default its `validation` is a loss */
+  criterion: criterionSchema.nullish().catch(undefined),
+  /** Whether the site's trainer validates by itself, so that it scores candidates only at the end. */
+  validatesItself: z.boolean().optional(),
+  /** Whether the site has had its turn to offer its best model at the end. */
+  hasOffered: z.boolean().optional(),
   /** The hash of the run's starting model, if the site has had it. */
   start: modelHash.optional(),
-  /** The site's latest validation loss, for early stopping. */
+  /** The site's latest value of its criterion, or else its validation loss, for early stopping. */
   validation: z
     .object({ step: z.int().min(0), loss: measured })
     .optional()

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import type { Criterion } from '../../core/events/run-report.ts'
 
 /**
  * The quantities by which sites compare their training: the learning rate, the gradient, statistics such as those of
@@ -94,8 +95,14 @@ export interface LoopNotes {
   classes?: string[] | undefined
   /** The means of metrics that the loop logs on training batches, over its first and its latest steps. */
   logged?: Record<string, [first: number, last: number]> | undefined
-  /** The result of the latest validation that the loop has made unasked. */
-  validation?: { step: number; loss: number; metrics: Record<string, number> } | undefined
+  /** The only metrics that may leave the site, beside its criterion and those of a script's own `evaluate`. @default all */
+  sharedMetrics?: string[] | undefined
+  /** Whether the loop reports its own validations, and is asked for one only at the start and the end. */
+  validatesItself?: boolean | undefined
+  /** What chooses the best model; null if the script has declared nothing. @default the loss */
+  criterion?: Criterion | null | undefined
+  /** Whether the loop's validations yield only metrics. */
+  lacksLoss?: boolean | undefined
 }
 
 /** What a user's training loop must know about the other sites. */

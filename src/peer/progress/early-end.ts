@@ -1,6 +1,7 @@
 import { type Telemetry, warn } from '../../core/events/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
+import { isSameCriterion, signOf } from '../../run/records/criterion.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { SiteReport } from '../member/site-report.ts'
 import type { SwarmMember } from '../member/swarm-member.ts'
@@ -106,13 +107,13 @@ export class EarlyEnd {
    * Applies early stopping, given this site's latest validation. The first site that decides to stop ends the run for
    * all. A site that is far behind it catches up instead, and so ends too.
    */
-  consider(validation: SiteReport['validation']): void {
+  consider(own: Pick<SiteReport, 'validation' | 'criterion'>): void {
     const { plan, roster } = this.#c
     if (!this.#stopping || plan.done >= 1) return
     const reports = [this, ...roster.followed().map(({ report }) => report)]
     const [stoppedAt] = reports.flatMap(report => (report?.isOrdered ? [] : (report?.stoppedAt ?? [])))
     if (plan.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE.share + 2 / plan.stepsPerRun) return
-    if (stoppedAt === undefined && !this.#stopping.update(this.#losses(validation))) return
+    if (stoppedAt === undefined && !this.#stopping.update(this.#losses(own))) return
     this.stoppedAt = stoppedAt ?? plan.done
     this.endNow()
   }
@@ -126,12 +127,17 @@ export class EarlyEnd {
       )
   }
 
-  /** Returns the latest validation losses of this site, and of the present sites that share theirs. */
-  #losses(own: SiteReport['validation']): SiteLoss[] {
+  /** Returns the latest values of this site, and of the present sites that share the same measure. Lower is better. */
+  #losses(own: Pick<SiteReport, 'validation' | 'criterion'>): SiteLoss[] {
     const { self, plan, roster } = this.#c
     const byExamples = this.#run.sites?.weights === 'examples'
-    return [{ peer: self, report: { validation: own, plan } }, ...roster.followed()].flatMap(({ peer, report }) =>
-      report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
+    const sites = [{ peer: self, report: { ...own, plan } }, ...roster.followed()].flatMap(({ peer, report }) =>
+      report?.validation ? { ...report.validation, peer, report, criterion: report.criterion ?? undefined } : [],
     )
+    return sites
+      .filter(({ criterion }) => isSameCriterion(criterion, sites[0]!.criterion))
+      .map(({ peer, step, loss, report, criterion }) => {
+        return { peer, step, loss: signOf(criterion) * loss, weight: (byExamples && report.plan.examples) || 1 }
+      })
   }
 }

@@ -1,8 +1,11 @@
-import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import type { Evaluation, PeerTrainer } from '../../compute/trainer/trainer.ts'
+import type { Criterion } from '../../core/events/run-report.ts'
+import { type Telemetry, warn } from '../../core/events/telemetry.ts'
+import { betterText, isSameCriterion } from '../../run/records/criterion.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
 import type { SwarmMember } from '../member/swarm-member.ts'
 import { type LoopNews, type LoopNotes, OPENING_STEPS } from '../member/vitals.ts'
-import type { Roster } from '../sites/roster.ts'
+import type { Roster, Site } from '../sites/roster.ts'
 import type { SitePlan } from '../sites/site-plan.ts'
 import type { ModelVersionTracker } from '../sites/versions/model-version-tracker.ts'
 
@@ -10,6 +13,7 @@ import type { ModelVersionTracker } from '../sites/versions/model-version-tracke
 interface Loop {
   readonly notes: LoopNotes
   onNotes: (() => void) | undefined
+  onValidated: ((evaluation: Evaluation, waits: boolean) => Promise<void>) | undefined
   tell(news: LoopNews): void
 }
 
@@ -19,18 +23,20 @@ interface AgreementComponents {
   plan: SitePlan
   roster: Roster
   history: Pick<ModelVersionTracker, 'done'>
-  disclosure: Pick<Disclosure, 'isPrivate'>
+  disclosure: Pick<Disclosure, 'isPrivate' | 'allows'>
+  telemetry: Telemetry
   publish(): void
 }
 
 /**
  * Keeps a user's own loop in agreement with the other sites about what run.yaml cannot say, because each script decides
- * it: the number of steps, and the classes of the data.
+ * it: the number of steps, the classes of the data, and what chooses the best model.
  */
 export class LoopAgreement {
   readonly #c: AgreementComponents
   readonly #introducer: string | undefined
   #told = ''
+  #hasWarned = false
 
   constructor(components: AgreementComponents, introducer: string | undefined) {
     this.#c = components
@@ -52,8 +58,46 @@ export class LoopAgreement {
     return this.#c.disclosure.isPrivate ? undefined : this.#c.trainer.notes?.classes
   }
 
+  get validatesItself(): boolean {
+    return this.#c.trainer.notes?.validatesItself === true
+  }
+
+  /** The criterion that this site shows to the others. A trainer's is known after its first validation. */
+  get criterion(): Criterion | null | undefined {
+    return this.#c.disclosure.allows('validation') ? this.#c.trainer.notes?.criterion : undefined
+  }
+
+  /** A site that judges models by something else than this one, so that the two cannot choose a best model. */
+  get otherJudge(): Site | undefined {
+    const { trainer, disclosure, roster } = this.#c
+    const { criterion } = this
+    const judges = this.validatesItself ? criterion !== undefined : trainer.evaluate && disclosure.allows('validation')
+    const differs = ({ gone, report }: Site): boolean =>
+      !gone &&
+      (report?.criterion !== undefined || report?.validation !== undefined) &&
+      !isSameCriterion(report.criterion, criterion)
+    return judges ? roster.watched().find(differs) : undefined
+  }
+
+  /** @param take gets each validation that the loop makes unasked: see `ExternalHost.onValidated` */
+  watchValidations(take: Loop['onValidated']): void {
+    if (this.#c.trainer.notes) this.#c.trainer.onValidated = take
+  }
+
+  #compareCriteria(): void {
+    const site = this.#hasWarned ? undefined : this.otherJudge
+    if (!site) return
+    this.#hasWarned = true
+    const [own, theirs] = [this.criterion, site.report!.criterion].map(each =>
+      each === null ? 'no declared criterion' : `a ${betterText(each)}`,
+    )
+    const message = `This site judges models by ${own}, and ${this.#c.roster.named(site.peer).name} by ${theirs}, so the run delivers its final model. To get the best one, declare the same criterion at every site`
+    warn(this.#c.telemetry, 'criterion-differs', message)
+  }
+
   /** Called when the loop or another site has said something new. */
   update(): void {
+    this.#compareCriteria()
     const { trainer, member, plan, roster, history, publish } = this.#c
     if (!trainer.notes || member.life.hasFinished) return
     const { lengthens, lengthenedTo = 0 } = trainer.notes

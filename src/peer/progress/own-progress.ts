@@ -154,8 +154,9 @@ export class OwnProgress {
   }
 
   considerStopping(): void {
-    const { member, earlyEnd, ownReport } = this.#c
-    if (member.life.isUnderWay) earlyEnd.consider(member.isLeftOut ? undefined : ownReport.told.validation)
+    const { member, earlyEnd, ownReport, agreement } = this.#c
+    const validation = member.isLeftOut ? undefined : ownReport.told.validation
+    if (member.life.isUnderWay) earlyEnd.consider({ validation, criterion: agreement.criterion })
   }
 
   /** Called while the pacer waits for this site. */

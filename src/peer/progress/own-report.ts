@@ -3,7 +3,9 @@ import type { SiteReport } from '../member/site-report.ts'
 import type { Trackers } from './trackers.ts'
 
 /** The fields of a report that higher floors supply. The others come from the trackers. */
-type Told = Pick<SiteReport, 'start' | 'reloadedAt' | 'validation' | 'finalShards' | 'result'> & { doneWithin: number }
+type Told = Pick<SiteReport, 'start' | 'reloadedAt' | 'validation' | 'hasOffered' | 'finalShards' | 'result'> & {
+  doneWithin: number
+}
 
 type OwnReportComponents = Pick<
   Trackers,
@@ -61,7 +63,7 @@ export class OwnReport {
           ...policy.progress(),
           ...common.stepping,
         }
-    const { start, reloadedAt, validation, finalShards, doneWithin, result } = this.#told
+    const { start, reloadedAt, validation, hasOffered, finalShards, doneWithin, result } = this.#told
     const { stoppedAt, isOrdered } = earlyEnd
     // A large swarm's reports are frequent, and there a site probes only its neighbours.
     const unreachable = roster.isLarge ? [] : member.membership.unreachable().map(({ peer }) => peer)
@@ -73,6 +75,9 @@ export class OwnReport {
       gradientNorm: scaler.claim,
       vitals: comparison.vitals,
       classes: this.#c.agreement.classes,
+      criterion: this.#c.agreement.criterion,
+      validatesItself: this.#c.agreement.validatesItself || undefined,
+      hasOffered,
       diverged: divergences.own,
       reloadedAt,
       validation: member.isLeftOut ? undefined : validation,

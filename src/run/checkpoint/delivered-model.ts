@@ -3,7 +3,8 @@ import { rawBytes } from '../../core/bytes/raw-bytes.ts'
 import { sha256Of } from '../../core/bytes/sha256.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { splitIndexOf } from '../../core/model/shard-layout.ts'
-import { clearlyLowerLoss } from '../records/best-scores.ts'
+import { clearlyLowerLoss, criterionOf } from '../records/best-scores.ts'
+import { nameOfCriterion } from '../records/criterion.ts'
 import { readReport } from '../records/report-files.ts'
 import { decimal } from '../records/report-table.ts'
 import { type FoundCheckpoint, isStartingModel, latestCheckpoint, latestPaged, listCheckpoints } from './checkpoint.ts'
@@ -40,7 +41,7 @@ export async function deliveredModel(
   }
   const losses = clearlyLowerLoss(report.sites)
   const reason = losses
-    ? `, whose validation loss is ${decimal(losses.loss)} against the final model's ${decimal(losses.finalLoss)}`
+    ? `, whose validation ${nameOfCriterion(criterionOf(report.sites))} is ${decimal(losses.loss)} against the final model's ${decimal(losses.finalLoss)}`
     : ''
   const which = isStartingModel(best) ? 'starting model' : `model of step ${best.state.step}`
   onNotice(`Using the ${which} in ${folder}${reason}; for the final model, pass ${join(directory, 'checkpoints')}`)

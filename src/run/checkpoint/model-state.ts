@@ -54,7 +54,8 @@ export async function lossOf(
 ): Promise<number | undefined> {
   if (!trainer.evaluate || trainer.stage || trainer.slice || trainer.description.dataShare === 0) return undefined
   await adoptModel(trainer, parameters, step)
-  const { loss } = await trainer.evaluate(signal)
+  const { loss, lacksLoss } = await trainer.evaluate(signal)
+  if (lacksLoss) return undefined
   return Number.isFinite(loss) ? loss : Infinity
 }
 

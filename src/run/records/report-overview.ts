@@ -7,6 +7,7 @@ import {
   QUARTILE_TITLES,
   quartilesOf,
 } from '../../core/mesh/spread.ts'
+import { valueIn } from './criterion.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import {
   decimal,
@@ -35,10 +36,12 @@ type Measure = [title: string, of: (site: ReportedSite) => number | null | undef
 
 /** Returns the sites that measured the report's own model, the highest loss first. */
 export const byFinalLoss = (sites: readonly ReportedSite[]): ReportedSite[] =>
-  sites.filter(({ after, otherModel }) => after && !otherModel).sort((a, b) => b.after!.loss - a.after!.loss)
+  sites
+    .filter(({ after, otherModel }) => valueIn(after) !== undefined && !otherModel)
+    .sort((a, b) => b.after!.loss! - a.after!.loss!)
 
 const lossChange = ({ before, after, otherModel }: ReportedSite): number | null =>
-  before && after && !otherModel ? after.loss - before.loss : null
+  typeof before?.loss === 'number' && typeof after?.loss === 'number' && !otherModel ? after.loss - before.loss : null
 
 /**
  * Summarizes a report with many sites. Returns undefined for a few sites, and for an event that holds only some.
@@ -88,7 +91,7 @@ function distributionOf(sites: readonly ReportedSite[]): ReportTable {
 function notableOf(report: RunReport, self: string | null | undefined): ReportTable {
   const { sites } = report
   const ranked = byFinalLoss(sites)
-  const outliers = highOutliers(ranked, ({ after }) => after!.loss)
+  const outliers = highOutliers(ranked, ({ after }) => after!.loss!)
   const reasons = Object.entries({
     'this site': sites.filter(({ id }) => id === self),
     'highest loss': ranked,

@@ -64,8 +64,16 @@ export const deliverySchema = z.object({
   isLow: z.boolean(),
 }) satisfies z.ZodType<SiteDelivery>
 
+export const criterionSchema = z.object({
+  name: z.string().regex(METRIC_NAME),
+  isHigherBetter: z.literal(true).optional(),
+  isStrict: z.literal(true).optional(),
+})
+
+export const metricNames = z.array(z.string().regex(METRIC_NAME)).max(256)
+
 export const scoreSchema = z.object({
-  loss: measured,
+  loss: measured.nullable(),
   exactMatch: share.nullable(),
   count: count.nullable(),
   generated: count.optional(),
@@ -104,6 +112,8 @@ export const scoresSchema = z.object({
   measuredLate: z.boolean(),
   withheld: z.boolean(),
   curve: z.array(z.tuple([count, measured])).max(MOST_POINTS),
+  criterion: criterionSchema.nullish(),
+  sharedMetrics: metricNames.optional(),
   logged: loggedSchema.optional().catch(undefined),
   incidents: z.array(incidentSchema).max(MOST_POINTS).optional().catch(undefined),
   privacy: guaranteeSchema.optional().catch(undefined),

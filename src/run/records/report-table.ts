@@ -9,7 +9,8 @@ import {
 import { WHOLE } from '../../core/mesh/held-out.ts'
 import { holdUpOf, holdUpText } from '../../core/mesh/hold-up.ts'
 import { areMany } from '../../core/mesh/spread.ts'
-import { clearlyLowerLoss, isFinalMoreAccurate, isLuckyStart } from './best-scores.ts'
+import { clearlyLowerLoss, criterionOf, isFinalMoreAccurate, isLuckyStart } from './best-scores.ts'
+import { nameOfCriterion, signOf, valueIn, worsenedText } from './criterion.ts'
 import { lateText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { missingText, namesText, REASONS, shardNotes } from './result-text.ts'
@@ -68,6 +69,10 @@ export const METRICS = new Map<string, [title: string, format: (value: number) =
   ['ended', ['answers that end', percent]],
 ])
 
+/** Formats a criterion's value as its own column does. */
+const valueText = (value: number, criterion: ReportedSite['criterion']): string =>
+  (METRICS.get(nameOfCriterion(criterion))?.[1] ?? decimal)(value)
+
 export const showsExact = ({ before, after }: ReportedSite): boolean =>
   [before, after].some(score => score && isExactMatchTelling(score))
 
@@ -116,8 +121,12 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     ['weight', ({ weight }) => (weight === undefined ? null : part(weight))],
     ['epsilon', ({ privacy }) => (privacy ? `${privacy.epsilon ?? 'unknown'}` : null)],
     ['validated on', site => (site.after?.count && !showsExact(site) ? `${site.after.count}` : null)],
-    change('loss', ({ loss }) => decimal(loss)),
-    ['loss in best/', ({ best }) => (best && best.loss !== null ? `${decimal(best.loss)} at step ${best.step}` : null)],
+    change('loss', ({ loss }) => (loss === null ? null : decimal(loss))),
+    [
+      `${nameOfCriterion(criterionOf(sites))} in best/`,
+      ({ best }) =>
+        best && best.loss !== null ? `${valueText(best.loss, criterionOf(sites))} at step ${best.step}` : null,
+    ],
     [exactTitle, site => (showsExact(site) ? exact(site) : null)],
     ['without expert', withoutExpertText],
     ...[...metrics].slice(0, MOST_METRICS).map(metricColumn),
@@ -148,9 +157,12 @@ export function overallText({ sites }: RunReport): string | undefined {
   }
   const scores = [
     ...(measured.every(showsExact) ? overall('exact match', score => score.exactMatch, percent) : []),
-    ...['chrF', 'accuracy'].flatMap(name => overall(name, score => score.metrics[name], METRICS.get(name)?.[1])),
+    ...[...new Set(['chrF', 'accuracy', nameOfCriterion(measured[0]!.criterion)])].flatMap(name =>
+      overall(name, score => score.metrics[name], METRICS.get(name)?.[1]),
+    ),
     ...overall('loss', score => score.loss),
   ]
+  if (scores.length === 0) return undefined
   const which = measured.length < sites.length ? `${measured.length} of ${sites.length}` : sites.length
   return `From the starting model to the final one: ${scores.join(', ')}${sites.length > 1 ? ` (mean of ${which} sites)` : ''}`
 }
@@ -159,27 +171,29 @@ const hasFew = ({ after }: ReportedSite): boolean => (after?.count ?? FEW) < FEW
 
 /** Says how a site got worse; undefined if it did not. The final model's scores show that only if the run delivers it. */
 export function decline(
-  { before, after }: ReportedSite,
+  { before, after, criterion }: ReportedSite,
   { bestModel }: Pick<RunReport, 'bestModel'>,
 ): string | undefined {
   if (!before || !after || bestModel) return undefined
   if (isExactMatchTelling(before) && (after.exactMatch ?? 1) < (before.exactMatch ?? 0))
     return `exact match fell from ${exactText(before)} to ${exactText(after)}`
-  if (after.loss - before.loss > NOISE * Math.abs(before.loss))
-    return `loss rose from ${decimal(before.loss)} to ${decimal(after.loss)}`
+  const [first = Number.NaN, last = Number.NaN] = [before, after].map(score => valueIn(score, criterion ?? undefined))
+  if (signOf(criterion) * (last - first) > NOISE * Math.abs(first))
+    return `${worsenedText(criterion)} from ${valueText(first, criterion)} to ${valueText(last, criterion)}`
   return undefined
 }
 
 /** Says which model the run delivers, where the validation loss was clearly lower before the end. */
 function bestNotes({ sites, bestModel }: RunReport): string[] {
   const losses = clearlyLowerLoss(sites)
+  const criterion = criterionOf(sites)
   const rose =
     losses &&
-    `The validation loss rose from ${decimal(losses.loss)} in best/ to ${decimal(losses.finalLoss)} at the end`
+    `The validation ${worsenedText(criterion)} from ${valueText(losses.loss, criterion)} in best/ to ${valueText(losses.finalLoss, criterion)} at the end`
   const gain = sites.some(({ best }) => best?.isStart) ? 'Training gained nothing. ' : ''
   if (bestModel)
     return [
-      `${gain}${rose ?? 'The validation loss was lower before the end'}, so the run delivers the model in best/. The numbers after "->" are the final model's.`,
+      `${gain}${rose ?? `The validation ${nameOfCriterion(criterion)} was at its best before the end`}, so the run delivers the model in best/. The numbers after "->" are the final model's.`,
     ]
   if (!losses) return []
   const reason = isFinalMoreAccurate(sites)
@@ -216,6 +230,11 @@ function notesOf(report: RunReport & { omitted?: number }): string[] {
         decline(site, report) &&
         `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site, report)}.`,
       names => `The scores got worse at ${names}.`,
+    ),
+    ...about(
+      site => site.criterion === null,
+      names =>
+        `At ${names}, the script declares no criterion that validation yields, so the run delivers the final model. To get the best one, name a metric in metric_for_best_model or in ModelCheckpoint's monitor, or pass evaluate=.`,
     ),
     ...about(
       site => site.overfits,

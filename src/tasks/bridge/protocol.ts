@@ -4,7 +4,7 @@ import type { GradientNorms, StepScaling } from '../../core/model/step-scaling.t
 import type { Moments, SparseCall } from '../../core/vectors/parameters.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
 import { classesSchema, fingerprintSchema, type LoopNews, readingsSchema } from '../../peer/member/vitals.ts'
-import { loggedSchema } from '../../run/records/report-schema.ts'
+import { criterionSchema, loggedSchema, metricNames } from '../../run/records/report-schema.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The messages between a peer and the program that started it: docs/reference/external-trainers.md.
@@ -46,6 +46,8 @@ const trainerSchema = tensorListSchema.omit({ baseSettings: true }).extend({
   sparse: z.boolean().optional(),
   keepsState: z.boolean().optional(),
   evaluates: z.boolean().default(false),
+  validatesItself: z.boolean().optional(),
+  sharedMetrics: metricNames.optional(),
   progress: z.object({ step: count, tokens: count }).optional(),
 })
 
@@ -90,7 +92,14 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('lengthens'), lengthens: z.boolean(), steps: count.optional() }),
   z.object({ type: z.literal('classes'), classes: classesSchema }),
   z.object({ type: z.literal('logged'), logged: loggedSchema }),
-  z.object({ type: z.literal('validated'), step: count, loss: z.number(), metrics: z.record(z.string(), z.number()) }),
+  z.object({ type: z.literal('criterion'), criterion: criterionSchema.nullable(), lacksLoss: z.boolean().optional() }),
+  z.object({
+    type: z.literal('validated'),
+    step: count,
+    loss: real,
+    metrics: z.record(z.string(), z.number()),
+    id: count.optional(),
+  }),
   z.object({ type: z.literal('private') }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
@@ -135,6 +144,7 @@ export type PeerMessage =
   | ({ type: 'scaling'; sgdNorms: GradientNorms | undefined; firstPooledStep: number } & StepScaling)
   | ({ type: 'news' } & LoopNews)
   | { type: 'proposed' }
+  | { type: 'noted'; id: number }
   | { type: 'averaged'; id: number; skipped?: true }
   | { type: 'run'; until: number | null; model: number }
   | { type: 'status'; peers: number; exchanges: number; checkpoints: number; done?: number; order?: 'end' | 'leave' }

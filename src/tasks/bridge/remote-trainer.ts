@@ -110,6 +110,7 @@ export class RemoteTrainer implements ExternalTrainer {
     this.plan = announced.plan
     this.rounded = announced.rounded
     this.gradients = announced.gradients
+    this.#note({ validatesItself: announced.validatesItself, sharedMetrics: announced.sharedMetrics })
     if (announced.keepsState) {
       // A request fails only when the program is gone, which `lost` reports.
       const ask = async (request: PeerRequest): Promise<void> => void (await this.#ask(request).catch(() => {}))
@@ -374,9 +375,16 @@ export class RemoteTrainer implements ExternalTrainer {
         case 'logged':
           this.#note({ logged: message.logged })
           break
-        case 'validated':
-          this.#note({ validation: { step: message.step, loss: message.loss, metrics: message.metrics } })
+        case 'criterion':
+          this.#note({ criterion: message.criterion, lacksLoss: message.lacksLoss })
           break
+        case 'validated': {
+          const { step, loss, metrics, id } = message
+          const release = id === undefined ? undefined : () => this.#frames.send({ type: 'noted', id })
+          if (this.#peer) this.#peer.validated({ step, loss, metrics }, release)
+          else release?.()
+          break
+        }
         case 'private':
           this.#note({ isPrivate: true })
           break

@@ -10,7 +10,7 @@ import { hubNameOf } from '../../pretrained/locate-model.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { algorithmsOf } from '../../run/migrations/masked-run.ts'
-import { clearlyLowerLoss } from '../../run/records/best-scores.ts'
+import { clearlyLowerLoss, criterionOf } from '../../run/records/best-scores.ts'
 import { lostSitesOf } from '../../run/records/lost-sites.ts'
 import { openReportStore, readReport } from '../../run/records/report-files.ts'
 import { decimal, decline, reportTable } from '../../run/records/report-table.ts'
@@ -98,8 +98,9 @@ const expertText = (isIncluded: boolean): string =>
 function bestText({ sites }: RunReport, model: string, { step, progress }: OpenedCheckpoint['state']): string {
   const which = progress?.scored?.isStart ? 'the model that the run began with' : `the model of step ${step}`
   const losses = clearlyLowerLoss(sites.filter(({ best }) => best?.model === model))
+  const criterion = criterionOf(sites)
   const figures = losses ? `: ${decimal(losses.loss)}, against ${decimal(losses.finalLoss)} at the end` : ''
-  return `This is ${which}, which had the run's lowest validation loss${figures}. The totals and the privacy guarantee below are those of the whole run, and the numbers after training are the final model's.`
+  return `This is ${which}, which had the run's ${criterion?.isHigherBetter ? 'highest' : 'lowest'} validation ${criterion?.name ?? 'loss'}${figures}. The totals and the privacy guarantee below are those of the whole run, and the numbers after training are the final model's.`
 }
 
 /** Returns the card's rows on data protection. Without a report, they can speak only of the exporting site. */
@@ -135,6 +136,7 @@ function evaluation(report: RunReport, siteNames: boolean): string[] {
     delivery: undefined,
     privacy: undefined,
     best: undefined,
+    criterion: undefined,
     skipped: sum(measured.map(({ skipped = 0 }) => skipped)) || undefined,
     before: pooled(measured.map(({ before }) => before!)),
     after: pooled(measured.map(({ after }) => after!)),
@@ -163,11 +165,11 @@ function pooled(scores: readonly Score[]): Score {
   const exactMatch = scores.every(score => score.exactMatch !== null) ? mean('exactMatch') : null
   const alone = scores.every(({ withoutExpert }) => withoutExpert) && pooled(scores.map(sharedScore))
   const total = {
-    loss: mean('loss'),
+    loss: scores.every(({ loss }) => loss !== null) ? mean('loss') : null,
     exactMatch,
     count: isCounted ? sum(weights) : null,
     metrics: {},
-    ...(alone && { withoutExpert: { loss: alone.loss, exactMatch: alone.exactMatch } }),
+    ...(alone && { withoutExpert: { loss: alone.loss!, exactMatch: alone.exactMatch } }),
   }
   if (scores.some(({ generated }) => generated === undefined)) return total
   // Metrics of generated answers need all sites: a mean over some could not be compared with one over others.

@@ -41,6 +41,7 @@ class Session:
         self._awaited: int | None = None  # a reported step at a barrier
         self._reported_at = 0.0
         self._offered = 0  # counts gradients
+        self._validation: tuple[Peer | None, int] = None, 0  # the latest that was told, and to which process
         self._declared: dict[str, dict[str, Any]] = {}
         # Ids of the model that the loop holds, and of the one that it waits for. Each process counts from 0.
         self._model = self._wanted = 0
@@ -75,6 +76,16 @@ class Session:
         is_answered = self.peer is None or "proposed" in self.peer.latest
         self._supervise()
         return is_answered
+
+    def tell_validation(self, result: Mapping[str, object], *, waits: bool) -> None:
+        self._validation = self.peer, (number := self._validation[1] + 1)
+        self.send({"type": "validated", "step": self.step, **result, **({"id": number} if waits else {})})
+
+    def has_noted(self) -> bool:
+        """Whether the peer no longer needs the model of the latest validation."""
+        self._supervise()
+        peer, number = self._validation
+        return peer is None or peer is not self.peer or peer.latest.get("noted", {}).get("id") == number
 
     def has_joined(self) -> bool:
         assert self.peer

@@ -6,7 +6,7 @@ import os
 import threading
 import weakref
 from collections.abc import Callable, Mapping
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from typing import Any
 
 import torch
@@ -24,7 +24,7 @@ from .._swarm.training import Framework
 from .._tensors.sharding import unsupported
 from .._tensors.transfer import number
 from .joining import FinalWeights, Joining, close_for_now, examples_of, other_batches, saved_in, vote_to_stop
-from .metrics import LoggedMetrics, tell_validation
+from .metrics import LoggedMetrics
 from .references import find_reference
 from .trainer_validation import TrainerValidation
 
@@ -79,7 +79,7 @@ class MurmurCallback(TrainerCallback):
         if trainer:
             self._record_losses(trainer)
             self._clip_through(self.swarm, trainer)
-            if validation and self.swarm._training.validates_by_default:
+            if validation and self.swarm._training.own_validation:
                 self._record_validations(self.swarm, trainer, validation)
             self._add_epochs(trainer)
             handler = trainer.callback_handler
@@ -223,8 +223,7 @@ class MurmurCallback(TrainerCallback):
 
         def recorded(*args: Any, **kwargs: Any) -> dict[str, float]:
             metrics = evaluate(*args, **kwargs)
-            with suppress(MurmurError):  # it has no loss, of which the peer's evaluations warn
-                tell_validation(swarm, validation.evaluation(metrics))
+            validation.tell(swarm, metrics)
             return metrics
 
         vars(trainer)["_evaluate"] = recorded

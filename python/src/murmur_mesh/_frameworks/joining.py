@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,7 @@ from .._loop.optimizer import Optimizers
 from .._model.model import unwrap
 from .._swarm.swarm import Options, Swarm
 from .._swarm.training import Framework
+from .metrics import shared_names
 
 
 @dataclass
@@ -35,6 +36,7 @@ class Joining:
         if self._directory and not self._is_other_training(model, options):
             options["directory"] = self._directory
         self._last = None
+        framework = replace(framework, shared_metrics=shared_names(options.get("share_metrics")))
         run = {"settings": dict(self.settings or {})} if self.invitation is None else {"invitation": self.invitation}
         # A framework counts its steps itself, and cannot repeat any.
         self._last = swarm = Swarm(model, optimizer, {**run, "rewinds": False}, options, framework)

@@ -67,10 +67,11 @@ class Options(TypedDict, total=False):
 
     False also turns `evaluate` off, unless `share_metrics` is True.
     """
-    share_metrics: bool
+    share_metrics: bool | Sequence[str]
     """False keeps losses and metrics from other sites, but records and reports them here.
 
-    Under Opacus, True shares the results of `evaluate`, and never the training loss.
+    Under Opacus, True shares the results of `evaluate`, and never the training loss. A list counts as True, and names
+    further metrics that a callback may send beside the criterion and the well-known ones.
     """
     rule: str | os.PathLike[str] | None
     """Your copy of the file that the run's `averaging.module` names."""

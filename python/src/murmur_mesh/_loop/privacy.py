@@ -30,6 +30,8 @@ class Privacy:
         self._wrappers: list[Any] = watched.noisy if watched else []
         self._has_searched = False
         self._share_loss = options.pop("share_loss", None)
+        if (named := options.get("share_metrics")) is not None:
+            options["share_metrics"] = bool(named)  # the callbacks have taken the names
         if self.is_private or not self.records_loss:
             # False also keeps `compare` out of pages that are sent on.
             options.setdefault("share_metrics", self.records_loss)

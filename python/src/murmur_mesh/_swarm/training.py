@@ -1,11 +1,12 @@
 """A site's model and optimizer, with everything that reads, changes or watches them."""
 
 import zlib
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 import torch
 from torch import nn
@@ -38,13 +39,23 @@ from .._tensors.ranks import Site
 from .._tensors.sharding import sharded_modules
 
 
+class OwnValidation(Protocol):
+    """See `_frameworks/validation.py`."""
+
+    decision: dict[str, object] | None
+
+    def __call__(self, site: Site, shared: Sequence[str]) -> Evaluation: ...
+
+
 @dataclass(frozen=True)
 class Framework:
     """What a callback has found in its trainer."""
 
-    evaluate: Callable[[], Evaluation] | None = None
+    validation: OwnValidation | None = None
     """The trainer's own validation, which serves unless the script passes `evaluate`."""
     reference: Anchor | None = None
+    shared_metrics: Sequence[str] | None = None
+    """Those of the trainer's metrics that may leave the site."""
 
 
 class Training:
@@ -100,8 +111,9 @@ class Training:
         self.reloads = Reloads(self.model, probed, self.parameters.order)
         self.requests = Requests(self.parameters, self.moments, self.gradients, self.reloads)
         self.privacy = Privacy(watched, entries, roles, options)
-        default = framework.evaluate if self.privacy.may_evaluate else None
-        self.validates_by_default = default is not None and "evaluate" not in options
+        self.shared_metrics = framework.shared_metrics
+        self.own_validation = framework.validation if self.privacy.may_evaluate and "evaluate" not in options else None
+        default = self.own_validation and partial(self.own_validation, site, self.shared_metrics or ())
         self._evaluate: Callable[[], Evaluation] | None = options.pop("evaluate", default)
         self._anchor = anchor
         if self._evaluate and not self.privacy.may_evaluate:
@@ -122,6 +134,8 @@ class Training:
             apart = self._anchor.own_tensors()
             for name in (name for name, value in self.model.named_parameters() if value in apart):
                 trainer["constants"].pop(WRAPPERS.sub("", name), None)
+        if self.shared_metrics is not None:
+            trainer |= {"sharedMetrics": self.shared_metrics, "validatesItself": self.own_validation is not None}
         trainer["sparse"] = self.requests.is_whole
         trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)
         return trainer

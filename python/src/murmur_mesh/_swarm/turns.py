@@ -201,13 +201,15 @@ class Turns:
             values = training.validate()
         except Exception as error:
             # A script that has not asked for this evaluation must not fail by it.
-            if self.has_started and not training.validates_by_default:
+            if self.has_started and not training.own_validation:
                 raise
             if self.has_started:
                 warn(CANNOT_VALIDATE.format(error if isinstance(error, MurmurError) else f"{error!r:.200}"))
             values = {}  # it may need what the script defines after start(); a real fault recurs at the first step
         reply = reply_of(values, training.site)
         if self.session:
+            if training.own_validation and training.own_validation.decision:
+                self.session.declare(training.own_validation.decision)
             self.session.send({"type": "reply", "id": request, **reply})
 
     def _follow(self, model: dict[str, Any]) -> None:

@@ -1,8 +1,10 @@
+import type { Criterion } from '../../../core/events/run-report.ts'
 import { MOST_AUTHORS } from '../../../core/model/model-version.ts'
-import { isClearlyHigher } from '../../../run/records/best-scores.ts'
+import { isClearlyWorse } from '../../../run/records/best-scores.ts'
+import { signOf } from '../../../run/records/criterion.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
-/** Validation losses by peer id. */
+/** Validation losses by peer id. Here and below, a declared criterion's values take the place of the losses. */
 type Losses = Record<string, number>
 
 /** What one site measured for a candidate, a snapshot of the model that all sites score on their validation data. */
@@ -24,6 +26,8 @@ export interface Standing {
   isStart?: true | undefined
 }
 
+export const START: Standing = { losses: {}, presumed: {}, isStart: true }
+
 /** Returns a site's weight in the joint loss: its number of examples where the run weighs by those, or else 1. */
 export const weightOf = ({ sites }: RunSpecification, examples: number | null | undefined): number =>
   (sites?.weights === 'examples' && examples) || 1
@@ -38,6 +42,8 @@ interface BestModelInit {
   self: string
   /** Whether each host stores only some shards of a candidate, so that all must decide alike. @default false */
   isSplit?: boolean
+  /** @default the loss */
+  criterion?(): Criterion | null | undefined
   /** Whether a site has data of its own, and still belongs to the run. */
   isNeeded(peer: string): boolean
 }
@@ -73,8 +79,8 @@ export class BestModel {
       !this.#init.isSplit &&
       !this.current.isStart &&
       own !== undefined &&
-      own.loss > Math.max(own.before ?? Infinity, this.#currentLoss(own))
-    if (!isMajority || isUseless || this.#excess(scores) > 0) return undefined
+      [own.before ?? own.loss, this.#currentLoss(own)].every(other => this.#sign * (own.loss - other) > 0)
+    if (!isMajority || isUseless || this.#sign * this.#excess(scores) > 0) return undefined
     return { losses, presumed: Object.fromEntries(absent.slice(-MOST_AUTHORS)) }
   }
 
@@ -82,7 +88,13 @@ export class BestModel {
   stepIfBetter(scores: readonly SiteScore[]): number | undefined {
     const kept = jointLoss(scores, score => this.#currentLoss(score))
     const start = jointLoss(scores, score => score.before ?? this.#currentLoss(score))
-    return isClearlyHigher(jointLoss(scores), kept, start) ? this.current?.step : undefined
+    return isClearlyWorse(jointLoss(scores), kept, { start, criterion: this.#init.criterion?.() })
+      ? this.current?.step
+      : undefined
+  }
+
+  get #sign(): number {
+    return signOf(this.#init.criterion?.())
   }
 
   /**

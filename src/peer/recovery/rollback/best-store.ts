@@ -7,7 +7,8 @@ import { release } from '../../../core/vectors/long-vector.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
 import { START_CANDIDATE } from '../../../run/checkpoint/shard-claims.ts'
-import { isClearlyHigher } from '../../../run/records/best-scores.ts'
+import { isClearlyWorse } from '../../../run/records/best-scores.ts'
+import { isLoss, signOf, valueIn } from '../../../run/records/criterion.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
 import { isFirstOfItsModel } from '../../../run/specification/starts-over.ts'
@@ -72,6 +73,8 @@ export class BestStore {
    */
   accuracyOf(evaluation: Evaluation | undefined, isStart = false): number | undefined {
     const { scoresAnswers, hasLongAnswers } = this.#c.trainer.description
+    // The accuracy must not overrule a metric that the script has declared.
+    if (!isLoss(this.#c.scorecard.scores.criterion)) return undefined
     const counts =
       (isStart && isFirstOfItsModel(this.#run)) || (scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run))
     return counts && Number.isFinite(evaluation?.metrics.accuracy) ? evaluation?.metrics.accuracy : undefined
@@ -85,14 +88,17 @@ export class BestStore {
   async keep(loss: number | undefined, save: () => Promise<void>, { canRetry = false } = {}): Promise<void> {
     const { scorecard, telemetry } = this.#c
     const { unsaved } = scorecard
-    const makesUp = loss === undefined || unsaved?.loss === undefined || !isClearlyHigher(loss, unsaved.loss)
+    const { criterion } = scorecard.scores
+    const makesUp =
+      loss === undefined || unsaved?.loss === undefined || !isClearlyWorse(loss, unsaved.loss, { criterion })
     try {
       await save()
       if (makesUp && unsaved) await this.#note(undefined)
     } catch (error) {
       warn(telemetry, 'checkpoint-failed', error)
       // The lowest loss counts, or a slow rise would make up for it in many small steps.
-      const lowest = loss === undefined ? undefined : Math.min(loss, unsaved?.loss ?? loss)
+      const lowest =
+        loss === undefined ? undefined : (signOf(criterion) > 0 ? Math.min : Math.max)(loss, unsaved?.loss ?? loss)
       if (makesUp) await this.#note({ loss: lowest, cause: messageOf(error) }, canRetry ? save : undefined)
     }
   }
@@ -163,7 +169,8 @@ export class BestStore {
     // A split model is saved a second time at the end, and keeps its scores unless it was measured again.
     const known = candidate && candidate === this.#c.best.current?.candidate ? scorecard.best : undefined
     this.#c.best.current = { step, losses, presumed, isStart, candidate }
-    const loss = (isStart || candidate ? (evaluation ?? known)?.loss : losses[transport.id]) ?? null
+    const measured = evaluation ? valueIn(evaluation, scorecard.scores.criterion) : known?.loss
+    const loss = (isStart || candidate ? measured : losses[transport.id]) ?? null
     const accuracy = this.accuracyOf(evaluation, isStart) ?? known?.accuracy
     scorecard.best = { model, step, loss, accuracy, rollbacks: version.rollbacks }
     if (!sharesScore) scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]

@@ -23,6 +23,8 @@ export const offerSchema = z.object({
   rollbacks: z.int().min(0),
   /** Present if the proposer has finished, and offers its last model. */
   isLast: z.literal(true).optional(),
+  /** Present if training is over, and the proposer offers the model that it has kept as its best. */
+  kept: z.object({ step: z.int().min(0), isStart: z.literal(true).optional() }).optional(),
   /** `logs` identifies the model under `sparse`, and `generation` in a secure run. */
   logs: logCounts.optional(),
   generation: z.int().min(0).optional(),
@@ -65,7 +67,7 @@ export type Result = z.output<typeof resultSchema>
 const holdsSchema = z.object({ holds: z.enum(['all', 'some', 'nothing']) })
 
 export const CANDIDATE_PROTOCOL = declareProtocol({
-  id: '/murmuration/candidate/1.0.0',
+  id: '/murmuration/candidate/2.0.0',
   schemas: { offer: offerSchema, holds: holdsSchema, answer: answerSchema, result: resultSchema },
   deadlineMs: 15_000,
   discloses: 'model',

@@ -4,6 +4,7 @@ import { type ConcernsEvent, warn } from '../../../core/events/telemetry.ts'
 import { remember } from '../../../core/math/remember.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
+import { isLoss } from '../../../run/records/criterion.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import type { FinishedStep, ServiceStart, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
@@ -107,7 +108,7 @@ export class Incidents implements SiteService {
     const { concerns, clock, scores, member, trainer, accounts } = this.#c
     if (!member.hasText) return
     const held = this.#isSpikeTold
-    if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss)
+    if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss ?? undefined)
     this.#hasStepped = true
     this.#own.onStep(loss)
     this.#joint?.overfitting.onStep(loss)
@@ -126,7 +127,9 @@ export class Incidents implements SiteService {
   onValidation(evaluation: Evaluation | undefined): void {
     if (!evaluation) return
     this.#c.accounts.onScores(this.#c.scores)
-    this.#own.onValidation(evaluation.loss, this.#c.scores.before?.loss)
+    // A loss may well rise while a declared metric improves.
+    if (evaluation.lacksLoss || !isLoss(this.#c.scores.criterion ?? undefined)) return
+    this.#own.onValidation(evaluation.loss, this.#c.scores.before?.loss ?? undefined)
     // A finished run that is started again makes no step, and retains its earlier finding.
     if (this.#hasStepped) this.#judgeOverfitting()
   }

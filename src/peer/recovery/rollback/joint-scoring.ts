@@ -1,17 +1,18 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { sha256Of } from '../../../core/bytes/sha256.ts'
 import { MurmurError } from '../../../core/errors.ts'
-import type { ShardResult } from '../../../core/events/run-report.ts'
+import type { Criterion, ShardResult } from '../../../core/events/run-report.ts'
 import { warn } from '../../../core/events/telemetry.ts'
 import { MOST_AUTHORS, type ModelVersion } from '../../../core/model/model-version.ts'
-import { settledDeadline } from '../../../core/time/deadline.ts'
+import { abortable, settledDeadline } from '../../../core/time/deadline.ts'
 import { progressClock } from '../../../core/time/progress-clock.ts'
-import { hashLong, type LongSource, type LongVector, release } from '../../../core/vectors/long-vector.ts'
+import { copyLong, hashLong, type LongSource, type LongVector, release } from '../../../core/vectors/long-vector.ts'
 import { sharedFloats } from '../../../core/vectors/parameters.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
 import { inTime } from '../../../network/request.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
+import { valueIn } from '../../../run/records/criterion.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { Candidates, Origin } from '../../member/common-model.ts'
@@ -28,7 +29,7 @@ import {
   resultSchema,
 } from './candidate-protocol.ts'
 import { ScorePoll } from './score-poll.ts'
-import { awaitsLateWork, scorersOf } from './scorers.ts'
+import { awaitsLateWork, finalScorersOf, scorersOf } from './scorers.ts'
 import { ScoringBudget } from './scoring-budget.ts'
 
 /** The milliseconds between two checks of whether a site is still there. */
@@ -68,21 +69,25 @@ interface Proposal {
   /** When the site began to prepare it. */
   began: number
   isLast?: true
+  kept?: Offer['kept']
 }
 
 interface ScoringComponents
   extends SwarmMemberComponents,
-    Pick<RunProgress, 'plan' | 'roster' | 'history' | 'common' | 'disclosure'> {
+    Pick<RunProgress, 'plan' | 'roster' | 'history' | 'common' | 'disclosure' | 'agreement'> {
   checkpoints: CheckpointStore
   budget: MeasuringBudget
   candidates: Candidates
   member: SwarmMember
-  /** Returns the site's validation loss before it trained. */
+  criterion(): Criterion | null | undefined
+  /** Whether this site scores that model, which another has kept as its best. */
+  mayScoreKept(model: string): boolean
+  /** Returns the site's value of the criterion before it trained. */
   lossBefore(): number | undefined
   /** Whether the site's local state may still be that of a model which it has given up, or is being saved. */
   isBusy(): boolean
   /** Called with each candidate that counts. The candidate's parameters stay valid until the promise resolves. */
-  onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void>
+  onScored(candidate: Candidate, scores: readonly SiteScore[], kept: Offer['kept']): Promise<void>
 }
 
 /**
@@ -99,7 +104,10 @@ export class JointScoring {
   readonly #c: ScoringComponents
   readonly #run: RunSpecification
   readonly #budget: ScoringBudget
-  readonly #trained = new AbortController()
+  #trained = new AbortController()
+  /** Resolves when the site holds its final model, or has stopped. */
+  readonly #over = Promise.withResolvers<void>()
+  #isOver = false
   readonly #stopped = new AbortController()
   #current: Promise<void> | undefined
   /**
@@ -131,10 +139,15 @@ export class JointScoring {
         receiveMessage(channel, offerSchema, inner),
       )
       const fits = offer.run === runId(this.#run) && offer.rollbacks === history.rollbacks
-      if (!fits || !this.#isFree || !scorersOf(this.#c, roster.sites).includes(channel.peer)) return
+      if (!fits || !finalScorersOf(this.#c, roster.sites).includes(channel.peer)) return
+      if (offer.kept) await abortable(this.#over.promise, signal).then(() => this.#current)
+      const isWelcome = offer.kept
+        ? this.#c.mayScoreKept(offer.model)
+        : !this.#c.agreement.validatesItself && !this.#isOver
+      if (!isWelcome || !this.#isFree) return
       const site = roster.get(channel.peer)!
       // Each site's last model is scored once, whatever the budget says.
-      if (this.#budget.pauseMs > 0) {
+      if (this.#budget.pauseMs > 0 && !offer.kept) {
         if (!offer.isLast || this.#scoredLast.has(site)) return
         this.#scoredLast.add(site)
       }
@@ -151,7 +164,7 @@ export class JointScoring {
   onFinished(): void {
     const { telemetry, common } = this.#c
     // The sites of a secure run can score only a mean, for which a finished site has no partners.
-    if (!awaitsLateWork(this.#c) || common.isMasked) {
+    if (!awaitsLateWork(this.#c) || common.isMasked || this.#c.agreement.validatesItself) {
       if (!this.#isSplit) this.onEnding()
       return
     }
@@ -182,8 +195,35 @@ export class JointScoring {
     this.#trained.abort(OVER)
   }
 
+  /** Begins to score the models that sites have kept as their best. Call it when the trainer holds the final model. */
+  onTrainingOver(): void {
+    if (!this.#stopped.signal.aborted) this.#trained = new AbortController()
+    this.#isOver = true
+    this.#over.resolve()
+  }
+
+  get isScoring(): boolean {
+    return this.#current !== undefined
+  }
+
+  /** Has all sites score the model that this one has kept as its best. */
+  async offerKept({
+    parameters,
+    model,
+    step,
+    isStart,
+  }: NonNullable<Offer['kept']> & { parameters: LongVector; model: string }): Promise<void> {
+    const proposal = { others: finalScorersOf(this.#c), began: this.#c.clock.now(), kept: { step, isStart } }
+    if (!this.#isFree || proposal.others.length >= MOST_AUTHORS) return
+    await this.#withVector(async values => {
+      await copyLong(values, parameters)
+      await this.#lead({ parameters: values, model, step }, proposal, () => this.#score(values))
+    })
+  }
+
   async stop(): Promise<void> {
     this.onEnding()
+    this.#over.resolve()
     this.#stopped.abort(OVER)
     await this.#current
   }
@@ -304,13 +344,13 @@ export class JointScoring {
       version?: ModelVersion
       origin?: Origin | undefined
     },
-    { others, began, isLast }: Proposal,
+    { others, began, isLast, kept }: Proposal,
     score: () => Promise<Evaluation | undefined>,
   ): Promise<boolean> {
     const { member, history, clock } = this.#c
     const { parameters, model, step, origin, version = history.version } = copy
     const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin, ...(isLast && { isLast }) }
-    const poll = this.#poll(others, offer, parameters)
+    const poll = this.#poll(others, { ...offer, ...(kept && { kept }) }, parameters)
     const giveUp = async (error: unknown): Promise<never> => {
       await poll.close({ pauseMs: 0 })
       throw error
@@ -329,14 +369,14 @@ export class JointScoring {
     const pauseMs = Math.max(this.#budget.pauseMs, ...[...answers.values()].map(answer => answer.pauseMs))
     this.#budget.onOthersPause(pauseMs)
     await poll.close({ scores: counts ? [...(this.sharesScore ? own : []), ...theirs] : undefined, pauseMs })
-    if (counts) await this.#c.onScored({ parameters, model, step, version, evaluation }, [...own, ...theirs])
+    if (counts) await this.#c.onScored({ parameters, model, step, version, evaluation }, [...own, ...theirs], kept)
     else this.#passed = 0
     return counts
   }
 
   #poll(others: readonly PeerId[], offer: Offer, values: LongVector): ScorePoll {
-    // A site that has finished has its link to spare.
-    const mostBytes = offer.isLast ? Infinity : this.#budget.bytes / others.length
+    // A site that waits for others has its link to spare, and a trainer that would load its best model has asked for it.
+    const mostBytes = offer.isLast || this.#c.criterion()?.isStrict ? Infinity : this.#budget.bytes / others.length
     const affords = (bytes: number): boolean => {
       if (bytes <= mostBytes) this.#budget.spendBytes(bytes)
       else this.wasTooCostly = true
@@ -349,14 +389,14 @@ export class JointScoring {
   /** Fetches and scores another site's candidate, and learns all sites' scores. */
   async #answer(channel: Channel, offer: Offer, values: LongVector, signal: AbortSignal): Promise<void> {
     const { member, history, common, roster, clock, trainer, transport } = this.#c
-    const { step } = member.progress
+    const { model, kept } = offer
+    const { step } = kept ?? member.progress
     const { version } = history
-    const { model } = offer
     this.#passed = 0
-    const holds = await this.#copyOffered(values, offer, signal)
+    const holds = kept ? 'nothing' : await this.#copyOffered(values, offer, signal)
     // A secure run scores only the common mean: the loss of parameters that one member has chosen could tell that
     // member about this site's data.
-    if (common.isMasked && holds !== 'all') return
+    if (common.isMasked && holds !== 'all' && !kept) return
     const moving = progressClock(clock, () => channel.bytesReceived)
     await settledDeadline(moving, PATIENCE.ms, 'fetching a candidate', signal, inner =>
       receiveCandidate({ channel, clock, layout: trainer.layout }, { values, model, holds }, inner),
@@ -367,7 +407,8 @@ export class JointScoring {
     const result = await receiveMessage(channel, resultSchema, signal)
     this.#budget.onOthersPause(result.pauseMs)
     const theirs = result.scores?.filter(({ peer }) => peer !== transport.id && roster.get(peer))
-    if (theirs) await this.#c.onScored({ parameters: values, model, step, version, evaluation }, [...own, ...theirs])
+    if (theirs)
+      await this.#c.onScored({ parameters: values, model, step, version, evaluation }, [...own, ...theirs], kept)
   }
 
   /** Copies what this peer has of another site's candidate, and returns how much that is. */
@@ -381,16 +422,17 @@ export class JointScoring {
     const { trainer, checkpoints, member } = this.#c
     if (this.#isSplit)
       return member.hasText ? await this.#budget.spendTime(() => trainer.evaluate!(this.#trained.signal)) : undefined
-    const init = { captures, whileHeld: await checkpoints.kept?.siteState?.prepareCandidate() }
+    const init = { captures, isOver: this.#isOver, whileHeld: await checkpoints.kept?.siteState?.prepareCandidate() }
     return await this.#budget.spendTime(() => trainer.score!(values, init, this.#trained.signal))
   }
 
-  /** Returns this site's score as a list of one, or an empty list if it has no finite validation loss. */
+  /** Returns this site's score as a list of one, or an empty list if it has no finite value of its criterion. */
   #ownScore(evaluation: Evaluation | undefined): SiteScore[] {
     const { transport, plan } = this.#c
-    if (!evaluation || !Number.isFinite(evaluation.loss)) return []
+    const loss = valueIn(evaluation, this.#c.criterion())
+    if (loss === undefined) return []
     const weight = weightOf(this.#run, plan.examples)
-    return [{ peer: transport.id, loss: evaluation.loss, weight, before: this.#c.lossBefore() }]
+    return [{ peer: transport.id, loss, weight, before: this.#c.lossBefore() }]
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
-import type { BestScore, ReportedSite, RunReport, SiteScores } from '../../../core/events/run-report.ts'
+import type { BestScore, Criterion, ReportedSite, RunReport, SiteScores } from '../../../core/events/run-report.ts'
 import { type StateEvent, warn } from '../../../core/events/telemetry.ts'
 import { alignStored } from '../../../core/model/aligned-layout.ts'
 import { hashLong, release } from '../../../core/vectors/long-vector.ts'
@@ -7,6 +7,7 @@ import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.t
 import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
 import { START_CANDIDATE } from '../../../run/checkpoint/shard-claims.ts'
 import { bestModelText, clearlyLowerLoss, isWorthDelivering, lossNoise } from '../../../run/records/best-scores.ts'
+import { isLoss, isSameCriterion, valueIn } from '../../../run/records/criterion.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { Candidates } from '../../member/common-model.ts'
 import type { SplitBest } from '../../member/hosting.ts'
@@ -16,15 +17,20 @@ import type { RunProgress } from '../../progress/run-progress.ts'
 import type { MeasuringBudget } from '../../training/report/measuring-budget.ts'
 import type { Scorecard } from '../../training/report/scorecard.ts'
 import type { Recovery } from '../recovery.ts'
-import { BestModel, jointLoss, type SiteScore, type Standing, weightOf } from './best-model.ts'
+import { BestModel, jointLoss, type SiteScore, START, type Standing, weightOf } from './best-model.ts'
 import { BestStore } from './best-store.ts'
 import type { Incidents } from './incidents.ts'
 import { type Candidate, JointScoring } from './joint-scoring.ts'
+import { OwnBest } from './own-best.ts'
+import { finalScorersOf } from './scorers.ts'
 import { StartingModel } from './starting-model.ts'
 
 interface RestorePointsComponents
   extends SwarmMemberComponents,
-    Pick<RunProgress, 'plan' | 'pace' | 'roster' | 'history' | 'common' | 'disclosure' | 'outcome'> {
+    Pick<
+      RunProgress,
+      'plan' | 'pace' | 'roster' | 'history' | 'common' | 'disclosure' | 'outcome' | 'ownReport' | 'agreement'
+    > {
   checkpoints: CheckpointStore
   budget: MeasuringBudget
   candidates: Candidates
@@ -35,8 +41,6 @@ interface RestorePointsComponents
   /** See `StartingModel`. */
   firstStep: number
 }
-
-const START: Standing = { losses: {}, presumed: {}, isStart: true }
 
 /**
  * Saves the best common model in best/, beside the last checkpoint, and goes back to an earlier model when the
@@ -53,6 +57,7 @@ export class RestorePoints implements SiteService {
   readonly #store: BestStore
   readonly #scoring: JointScoring
   readonly #start: StartingModel
+  readonly #own: OwnBest
   /** The latest rollback order for which the site's local state has been set aside. */
   #reserved: { rollbacks: number; done?: Promise<void> }
   /** The number of restorations of the site's local state that are under way. */
@@ -68,6 +73,7 @@ export class RestorePoints implements SiteService {
     this.#best = new BestModel({
       self: components.transport.id,
       isSplit: components.member.hosting.best !== undefined,
+      criterion: () => this.#criterion,
       isNeeded: peer => pace.sites !== 'replaceable' && !roster.get(peer)?.gone,
     })
     this.#store = new BestStore(
@@ -81,13 +87,26 @@ export class RestorePoints implements SiteService {
     this.#scoring = new JointScoring(
       {
         ...components,
+        criterion: () => this.#criterion,
+        mayScoreKept: model => this.#own.mayScore(model),
         lossBefore: () => this.#lossBefore(components.scorecard.scores),
         // `onRollback` comes only after the site has replaced its model, so that time counts too.
         isBusy: () => this.#restorations > 0 || !components.member.life.hasModel || this.#start.isPending,
-        onScored: (...scored) => this.#onScored(...scored),
+        onScored: (candidate, scores, kept) =>
+          kept ? this.#own.onScored(candidate, scores, kept.isStart === true) : this.#onScored(candidate, scores),
       },
       run,
     )
+    this.#own = new OwnBest({ ...components, best: this.#best, store: this.#store, scoring: this.#scoring })
+  }
+
+  get #criterion(): Criterion | null | undefined {
+    return this.#c.scorecard.scores.criterion
+  }
+
+  /** Whether a criterion is declared, and is that of all sites. Otherwise nothing may replace the final model. */
+  get #mayChoose(): boolean {
+    return this.#criterion !== null && !this.#c.agreement.otherJudge
   }
 
   /** Whether the organizer has ordered a rollback that this site has yet to follow. */
@@ -97,7 +116,7 @@ export class RestorePoints implements SiteService {
 
   /** Whether the run can end with its best model, as far as this site knows. */
   get canDeliver(): boolean {
-    return this.#scoresCandidates && this.#mayTell && !this.#scoring.wasTooCostly
+    return this.#scoresCandidates && this.#mayTell && this.#mayChoose && !this.#scoring.wasTooCostly
   }
 
   /** Which candidate a site has saved depends on its scores, so a site that withholds them does not name it. */
@@ -123,6 +142,7 @@ export class RestorePoints implements SiteService {
     await this.#scoring.stop()
     this.#start.drop()
     await this.#start.saving
+    await this.#own.saving
     await this.#c.checkpoints.kept?.siteState?.dropCandidate().catch(this.#onFailure)
   }
 
@@ -132,7 +152,36 @@ export class RestorePoints implements SiteService {
   }
 
   onValidation(evaluation: Evaluation | undefined): void {
-    this.#start.onValidation(evaluation, this.#stopped.signal)
+    this.#start.onValidation(this.#criterion === null ? undefined : evaluation, this.#stopped.signal)
+  }
+
+  /** Called with a trainer's own validation, while its loop waits. Never rejects. */
+  async onLoopsOwn(evaluation: Evaluation): Promise<void> {
+    const { signal } = this.#stopped
+    await this.#start.saving
+    if (!this.#savesBest || !this.#c.agreement.validatesItself || !this.#c.member.life.hasModel || signal.aborted)
+      return
+    await this.#own.onValidated(evaluation, signal).catch((error: unknown) => {
+      if (!signal.aborted) this.#onFailure(error)
+    })
+  }
+
+  /** Lets all sites score each other's best models, if one of them scored none during training. See `OwnBest`. */
+  async compareOwnBest(waitMs: number, signal: AbortSignal): Promise<void> {
+    const { agreement, roster, scorecard, member, telemetry } = this.#c
+    const isNeeded =
+      agreement.validatesItself || finalScorersOf(this.#c).some(peer => roster.get(peer)?.report?.validatesItself)
+    if (!isNeeded || !this.#scoresCandidates || !this.#mayChoose || member.isLeftOut) return
+    await this.#start.saving
+    await this.#own.saving
+    const best = this.#bestScore()
+    const beats = (rival?: number): boolean =>
+      Boolean(best?.isOffered) &&
+      isWorthDelivering([{ ...scorecard.scores, best: { ...best!, finalLoss: rival ?? best!.finalLoss } }])
+    await this.#own.compare(beats, waitMs, signal).catch((error: unknown) => {
+      signal.throwIfAborted()
+      warn(telemetry, 'evaluation-failed', error)
+    })
   }
 
   onFinished(): void {
@@ -150,6 +199,10 @@ export class RestorePoints implements SiteService {
    */
   async finalScore(): Promise<BestScore | undefined> {
     await this.stop()
+    return this.#mayChoose && !this.#own.isUnconfirmed ? this.#bestScore() : undefined
+  }
+
+  #bestScore(): BestScore | undefined {
     const { scorecard, history, plan, member, transport } = this.#c
     const { best, latest } = scorecard
     if (!best || !this.#mayTell || !this.#savesBest || member.isLeftOut) return undefined
@@ -157,6 +210,7 @@ export class RestorePoints implements SiteService {
     const { isStart, candidate } = this.#best.current ?? {}
     const split = member.hosting.best
     if (split && !candidate) return undefined
+    const finalLoss = valueIn(latest, this.#criterion)
     const finalAccuracy = this.#store.accuracyOf(latest, isStart)
     // A best model from before a rollback is not offered, unless it was the target: the organizer may have gone back
     // because of what it had learned.
@@ -165,9 +219,9 @@ export class RestorePoints implements SiteService {
     return {
       model,
       step,
-      ...(loss !== null && latest ? { loss, finalLoss: latest.loss } : { loss: null, finalLoss: null }),
+      ...(loss !== null && finalLoss !== undefined ? { loss, finalLoss } : { loss: null, finalLoss: null }),
       ...(accuracy !== undefined && finalAccuracy !== undefined && { accuracy, finalAccuracy }),
-      ...(latest && { noise: lossNoise(latest) }),
+      ...(latest && finalLoss !== undefined && { noise: lossNoise(latest, this.#criterion) }),
       ...(isStart && { isStart }),
       weight: weightOf(this.#run, plan.examples),
       // A split model is offered only when it has been put together.
@@ -200,10 +254,10 @@ export class RestorePoints implements SiteService {
     const { best } = this.#c.scorecard
     if (best && best.model === bestModel) return this.#adviseBest(best.step, true, this.#best.current?.isStart)
     if (!this.#savesBest || this.#c.member.isLeftOut) return
-    const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
-      const loss = curve.at(-1)?.[1]
+    const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after, criterion }) => {
+      const loss = isLoss(criterion) ? curve.at(-1)?.[1] : valueIn(after, criterion)
       const weight = weightOf(this.#run, examples)
-      return otherModel || !after || loss === undefined
+      return otherModel || !after || loss === undefined || !isSameCriterion(criterion, this.#criterion)
         ? []
         : { peer: id, loss, weight, before: this.#lossBefore({ before, curve }) }
     })
@@ -256,7 +310,7 @@ export class RestorePoints implements SiteService {
 
   #adviseBest(step: number, isUsed: boolean, isStart?: true): void {
     const best = { step, isUsed, ...(isStart && { isStart }) }
-    this.advice = { detail: bestModelText(best, 'best/'), best }
+    this.advice = { detail: bestModelText(best, 'best/', this.#criterion), best }
   }
 
   /**
@@ -264,7 +318,8 @@ export class RestorePoints implements SiteService {
    * the first validation can stand for the starting model against a candidate.
    */
   #lossBefore({ before, curve }: Pick<SiteScores, 'before' | 'curve'>): number | undefined {
-    return (this.#best.current?.isStart && curve[0]?.[1]) ?? before?.loss
+    const first = isLoss(this.#criterion) && this.#best.current?.isStart ? curve[0]?.[1] : undefined
+    return first ?? valueIn(before, this.#criterion)
   }
 
   /** Sets aside the site's local state that belongs to the rollback's model, before later writes replace it. */

@@ -12,12 +12,16 @@ type ScorerComponents = Pick<RunProgress, 'plan' | 'roster'> & { member: SwarmMe
  * it. In a large swarm these are only neighbours, but a split model needs all its hosts.
  * @param among the peers to choose from. @default those that this site would ask
  */
-export function scorersOf({ roster, member }: ScorerComponents, among?: readonly Site[]): PeerId[] {
+export function finalScorersOf({ roster, member }: ScorerComponents, among?: readonly Site[]): PeerId[] {
   const sites = member.hosting.best ? roster.sites : member.averages ? (among ?? roster.watched()) : []
   const takesPart = (site: Site): boolean =>
     roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) && !site.status?.isVolunteer
   return sites.filter(takesPart).map(({ peer }) => peer)
 }
+
+/** Returns those of them that also take part during training. */
+export const scorersOf = (components: ScorerComponents, among?: readonly Site[]): PeerId[] =>
+  finalScorersOf(components, among).filter(peer => !components.roster.get(peer)?.report?.validatesItself)
 
 /** Whether a site that has finished is going to wait for so many steps of others that they could spoil its model. */
 export function awaitsLateWork({ roster, plan, member }: ScorerComponents): boolean {

@@ -3,6 +3,7 @@ import { rawBytes } from '../../../core/bytes/raw-bytes.ts'
 import { sha256Of } from '../../../core/bytes/sha256.ts'
 import type { RunReport, Score, SiteScores } from '../../../core/events/run-report.ts'
 import { warn } from '../../../core/events/telemetry.ts'
+import { isSameCriterion } from '../../../run/records/criterion.ts'
 import type { Baseline, ReportStore } from '../../../run/records/report-files.ts'
 import { METRIC_NAME, MOST_METRICS, MOST_POINTS, measured, scoreSchema } from '../../../run/records/report-schema.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
@@ -16,6 +17,7 @@ import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../
 import type { LoopNotes } from '../../member/vitals.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
 import { GENERATION, type MeasuringBudget, scoredExamples } from './measuring-budget.ts'
+import { isMeasured } from './validation.ts'
 
 /**
  * The shares of the run before which foreign labels, which this site's data never uses, mean nothing in answers. Early
@@ -95,6 +97,7 @@ export class Scorecard implements SiteService {
         return !disclosure.allows('validation')
       },
       curve: resumed?.curve.filter(([at]) => at <= step) ?? [],
+      ...(saved?.criterion !== undefined && { criterion: saved.criterion }),
       ...(resumed?.logged && { logged: resumed.logged }),
       ...(resumed?.overfits && { overfits: true }),
       ...(resumed?.incidents && { incidents: resumed.incidents }),
@@ -153,7 +156,7 @@ export class Scorecard implements SiteService {
   /** Scores the final model's answers. Call it after the last validation, when the parameters are final. */
   async measureAfter(signal: AbortSignal): Promise<void> {
     const { scores } = this
-    this.#noteLogged()
+    this.#noteLoop()
     if (this.#scoresAnswers) scores.after = await this.#measure('final', signal)
     const withoutExpert = scores.after && (await this.#measureWithoutExpert(signal))
     if (withoutExpert) scores.after = { ...scores.after!, withoutExpert }
@@ -173,13 +176,25 @@ export class Scorecard implements SiteService {
     if (isInModel && weight !== undefined)
       scores.weight = weight + ((scores.weight ?? weight) - weight) * (1 - 1 / scores.steps!)
     this.#notePrivacy()
-    this.#noteLogged()
+    this.#noteLoop()
   }
 
-  /** A restarted loop knows only its own session, so the first value of an earlier one stays. */
-  #noteLogged(): void {
-    const { logged } = this.#c.trainer.notes ?? {}
+  /** Takes what a user's loop has said about its numbers. */
+  #noteLoop(): void {
+    const { scores } = this
+    const { logged, criterion, sharedMetrics, validatesItself } = this.#c.trainer.notes ?? {}
+    if (criterion !== undefined || !validatesItself) {
+      // A script may have been edited since its best model was chosen.
+      if (!isSameCriterion(scores.criterion, criterion)) this.best = undefined
+      if (criterion === undefined) delete scores.criterion
+      else scores.criterion = criterion
+    }
+    if (sharedMetrics) {
+      const named = validatesItself ? [criterion?.name ?? []] : Object.keys(scores.after?.metrics ?? {})
+      scores.sharedMetrics = [...new Set([...sharedMetrics, ...named.flat()])]
+    }
     if (!logged) return
+    // A restarted loop knows only its own session, so the first value of an earlier one stays.
     const known = new Map(Object.entries(this.scores.logged ?? {}))
     this.scores.logged = Object.fromEntries(
       Object.entries(logged).map(([name, [first, last]]) => [name, [known.get(name)?.[0] ?? first, last]]),
@@ -200,11 +215,12 @@ export class Scorecard implements SiteService {
     const score = evaluation ? this.#scoreOf(evaluation) : null
     scores.after = score
     this.latest = score ? evaluation : undefined
+    this.#noteLoop()
     if (!evaluation || !score) return
     this.#checkLabels(evaluation)
     const { step } = evaluation
     if (!scores.before && !this.#scoresAnswers && this.#c.plan.done < 1) scores.before = score
-    scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
+    if (score.loss !== null) scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
   }
 
   /**
@@ -303,7 +319,7 @@ export class Scorecard implements SiteService {
       const evaluation = await trainer.evaluate(signal, { answers: this.#examples })
       if (which === 'final') this.#checkLabels(evaluation)
       // A loop's `evaluate` may not work before its first step.
-      else if (Number.isFinite(evaluation.loss)) {
+      else if (isMeasured(evaluation)) {
         this.#starting = { evaluation, ms: clock.now() - began }
         budget.onFirst(this.#starting.ms, this.#scoresAnswers ? evaluation.count : undefined)
       }
@@ -323,7 +339,7 @@ export class Scorecard implements SiteService {
       if (!signal.aborted) warn(telemetry, 'evaluation-failed', error)
     })
     const score = evaluation && this.#scoreOf(evaluation)
-    return score ? { loss: score.loss, exactMatch: score.exactMatch } : undefined
+    return score ? { loss: score.loss!, exactMatch: score.exactMatch } : undefined
   }
 
   async #parameters(): Promise<Float32Array> {
@@ -339,7 +355,7 @@ export class Scorecard implements SiteService {
     // Repeating the command of a finished run trains nothing, so it has no time to generate.
     const earlier = reportStore?.report?.model === hashOfModel(final) ? reportStore.report.sites : []
     const known = earlier.find(({ id }) => id === transport.id)?.after
-    if (known?.generated && Math.abs(known.loss - this.scores.after!.loss) < 1e-4) return [known]
+    if (known?.generated && Math.abs(known.loss! - this.scores.after!.loss!) < 1e-4) return [known]
     const { specification } = this.#init
     const ms = this.#c.budget.generationMs
     if (ms === 0) return []
@@ -359,7 +375,7 @@ export class Scorecard implements SiteService {
     const long = this.#c.trainer.description.hasLongAnswers && { generated: 0 }
     return (
       scoreSchema.safeParse({
-        loss,
+        loss: evaluation.lacksLoss ? null : loss,
         ...long,
         ...(foreign && { foreignLabels: foreign.share }),
         exactMatch,

@@ -34,15 +34,16 @@ interface ValidationComponents extends Pick<SwarmMemberComponents, 'telemetry'> 
   onResult(evaluation: Evaluation | undefined): void
 }
 
+/** Whether a validation has succeeded. */
+export const isMeasured = ({ loss, lacksLoss }: Evaluation): boolean => lacksLoss ?? Number.isFinite(loss)
+
 /** Decides when a peer measures its validation loss, and does so in the background. */
 export class Validation implements SiteService {
   readonly #c: ValidationComponents
   readonly #run: RunSpecification
-  readonly #flight = new SingleFlight((occasion?: Occasion, known?: Evaluation) => this.#evaluate(occasion, known))
+  readonly #flight = new SingleFlight((occasion?: Occasion) => this.#evaluate(occasion))
   #signal: AbortSignal | undefined
   #known: Evaluation | undefined
-  /** The last of a loop's own validations that has been recorded. */
-  #taken: LoopNotes['validation']
   #loss: number | null = null
   #last: { step: number; done: number } | undefined
 
@@ -66,19 +67,15 @@ export class Validation implements SiteService {
   }
 
   onStep({ step }: Pick<FinishedStep, 'step'>): void {
-    this.#takeLoopsOwn()
     if (!this.#waitsForAveragingRound(step)) this.#validateIfDue(step)
   }
 
-  /**
-   * A validation that a user's trainer has made by itself costs nothing more, and is an occasion for a candidate. Early
-   * stopping counts validations at steps that all sites share, so it gets none of these.
-   */
-  #takeLoopsOwn(): void {
-    const own = this.#c.trainer.notes?.validation
-    if (!own || own === this.#taken || this.#run.evaluation.patience) return
-    this.#taken = own
-    this.#flight.start('demanded', { ...own, tokens: 0 })
+  /** Records a validation that a user's trainer has made by itself. Returns whether it is of any use. */
+  async onLoopsOwn(evaluation: Evaluation): Promise<boolean> {
+    await this.idle()
+    if (!this.#signal || !isMeasured(evaluation)) return false
+    this.#record(evaluation)
+    return true
   }
 
   /** Called after an averaging round. */
@@ -116,7 +113,8 @@ export class Validation implements SiteService {
   }
 
   #occasionAt(step: number): Occasion | undefined {
-    const { plan, budget } = this.#c
+    const { plan, budget, trainer } = this.#c
+    if (trainer.notes?.validatesItself) return undefined
     const { patience } = this.#run.evaluation
     const { every, isFixed } = validationSteps(this.#run)
     const isRegular = step % every === 0
@@ -134,7 +132,8 @@ export class Validation implements SiteService {
     return step - this.#last.step >= SHORT_RUN.steps && done - this.#last.done >= 0.999 * SHORT_RUN.share
   }
 
-  async #evaluate(occasion?: Occasion, known = this.#known): Promise<void> {
+  async #evaluate(occasion?: Occasion): Promise<void> {
+    const known = this.#known
     const { trainer, telemetry, member, plan, budget, onResult } = this.#c
     if (!member.hasText || !trainer.evaluate) return
     const at = { step: member.progress.step, done: plan.done }
@@ -144,14 +143,12 @@ export class Validation implements SiteService {
     try {
       const scored = occasion && this.#signal ? this.#c.onDue?.(this.#signal) : undefined
       const evaluation = known ?? (scored && (await scored)) ?? (await trainer.evaluate(this.#signal))
-      const { count: _, foreignLabels: __, ...recorded } = evaluation
-      if (!Number.isFinite(evaluation.loss)) {
+      if (!isMeasured(evaluation)) {
         const message = `Expected the validation loss of step ${evaluation.step} to be finite`
         throw new MurmurError({ code: 'VALUES_INVALID', message })
       }
-      telemetry.record({ type: 'evaluation', ...recorded })
-      this.#loss = evaluation.loss
-      onResult(evaluation)
+      this.#loss = evaluation.lacksLoss ? null : evaluation.loss
+      this.#record(evaluation)
     } catch (error) {
       if (!this.#signal?.aborted || !isErrorCode(error, 'CANCELLED')) warn(telemetry, 'evaluation-failed', error)
       onResult(undefined)
@@ -160,5 +157,11 @@ export class Validation implements SiteService {
     if (occasion === 'afforded') budget.charge('validations', ms)
     else if (!this.#last) budget.onFirst(ms)
     this.#last = at
+  }
+
+  #record(evaluation: Evaluation): void {
+    const { count: _, foreignLabels: __, lacksLoss: ___, ...recorded } = evaluation
+    this.#c.telemetry.record({ type: 'evaluation', ...recorded })
+    this.#c.onResult(evaluation)
   }
 }

@@ -1,6 +1,7 @@
 import type { ReportedSite, RunReport, SiteScores } from '../../../core/events/run-report.ts'
 import { warn } from '../../../core/events/telemetry.ts'
-import { isClearlyHigher } from '../../../run/records/best-scores.ts'
+import { isClearlyWorse } from '../../../run/records/best-scores.ts'
+import { isLoss, signOf, valueIn, worsenedText } from '../../../run/records/criterion.ts'
 import { REASONS } from '../../../run/records/result-text.ts'
 import type { SwarmMemberComponents } from '../../member/swarm-member.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
@@ -16,19 +17,24 @@ export function warnIfWorse(
     roster,
     pace,
   }: Pick<RunProgress, 'roster' | 'pace'> & Pick<SwarmMemberComponents, 'telemetry' | 'transport'>,
-  { before, after, best, curve }: SiteScores,
+  { before, after, best, curve, criterion: declared }: SiteScores,
   { bestModel, sites, shards }: RunReport,
 ): void {
   // A lone site can always go back to its start, unless a host that had a share of that model is gone.
   if (pace.sites === 'replaceable' || (roster.withData.length === 0 && !shards)) return
+  const criterion = declared ?? undefined
   const delivered = best?.model === bestModel ? best : undefined
   // The best model was measured as the validations were, on fewer examples than the first and the final one.
-  const [first, last] = delivered ? [curve[0]?.[1], delivered.loss ?? undefined] : [before?.loss, after?.loss]
-  if (delivered?.isStart || first === undefined || last === undefined || !isClearlyHigher(last, first)) return
-  const improved = sites.filter(site => site.before && site.after && site.after.loss < site.before.loss)
+  const first = delivered && isLoss(criterion) ? curve[0]?.[1] : valueIn(before, criterion)
+  const last = delivered ? (delivered.loss ?? undefined) : valueIn(after, criterion)
+  if (delivered?.isStart || first === undefined || last === undefined || !isClearlyWorse(last, first, { criterion }))
+    return
+  const improved = sites.filter(
+    site => signOf(criterion) * (valueIn(site.after, criterion)! - valueIn(site.before, criterion)!) < 0,
+  )
   const own = sites.find(({ id }) => id === transport.id)
   const advice = adviceFor(own, 2 * improved.length > 1 + roster.withData.length)
-  const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
+  const losses = `its validation ${worsenedText(criterion)} from ${first.toFixed(3)} to ${last.toFixed(3)}`
   warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
 }
 
