@@ -161,7 +161,7 @@ class AddsScore(TrainerCallback):
     def on_evaluate(self, args, state, control, metrics, model, lr_scheduler, **_):
         self.calls += 1
         lr_scheduler.base_lrs = [0.03 / self.calls] * len(lr_scheduler.base_lrs)
-        metrics["eval_f1"] = share_right(model)
+        metrics["eval_recall"] = share_right(model)
 
 
 def in_percent(found):
@@ -200,7 +200,7 @@ SCRIPTS = {
     "Trainer loads the lowest loss": partial(with_trainer, **BEST),
     "Trainer loads the best percentage": partial(with_trainer, metric_for_best_model="f1", **BEST),
     "Trainer with a metric from a callback": partial(
-        with_trainer, lambda: [AddsScore()], metric_for_best_model="f1", **BEST
+        with_trainer, lambda: [AddsScore()], metric_for_best_model="recall", **BEST
     ),
     "Trainer stops early": partial(with_trainer, lambda: [EarlyStoppingCallback(2)], **BEST),
 }

@@ -82,10 +82,10 @@ test.serial('unequal sites report what `evaluate` measures, also a late one, and
       [after!, lab.directory],
     ] as const) {
       const measured = JSON.parse(await printed('evaluate', model, '--data', validation, '--json'))
-      t.true(Math.abs(score.loss - measured.validationLoss) < 1e-3, `${score.loss}, ${measured.validationLoss}`)
+      t.true(Math.abs(score.loss! - measured.validationLoss) < 1e-3, `${score.loss}, ${measured.validationLoss}`)
       t.is(score.exactMatch, measured.metrics.exactMatch)
     }
-    t.true(after!.loss < before!.loss)
+    t.true(after!.loss! < before!.loss!)
   }
   t.true(report.sites[0]!.after!.exactMatch! > 0)
   t.regex(await printed('report', lab.directory), /Too few validation examples at late /)
@@ -216,7 +216,7 @@ test.serial(
       t.true(joiner.all('exchange').some(({ role, outcome }) => role === 'initiator' && outcome === 'ok'))
     }
     const [first, second] = reports.map(({ sites }) => sites.find(({ name }) => name === 'lab')!)
-    t.true(first!.after!.loss < first!.before!.loss)
-    t.true(Math.abs(second!.before!.loss - first!.after!.loss) < 1e-4)
+    t.true(first!.after!.loss! < first!.before!.loss!)
+    t.true(Math.abs(second!.before!.loss! - first!.after!.loss!) < 1e-4)
   },
 )

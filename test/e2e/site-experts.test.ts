@@ -67,7 +67,7 @@ test.serial('sites end with one shared adapter, and each scores it with its own 
 
   const loss = async (...args: string[]): Promise<number> => (await result('evaluate', ...args, ...cpu)).validationLoss
   const { after } = sites.find(({ name }) => name === 'south')!
-  t.true(Math.abs((await loss(south, '--data', ...files.dog.validation)) - after!.loss) < 1e-3)
+  t.true(Math.abs((await loss(south, '--data', ...files.dog.validation)) - after!.loss!) < 1e-3)
   // The shared adapter may suit one of the two sites, but cannot suit both.
   const gain = async (site: string): Promise<number> => (await loss(site, '--no-expert')) - (await loss(site))
   t.true(Math.max(await gain(north), await gain(south)) > 0.1)

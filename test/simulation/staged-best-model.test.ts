@@ -71,7 +71,7 @@ test.serial('all hosts deliver a model from before it was ruined, and one that l
     t.true(bytesOf(parameters) === bytesOf(best.get(`b${id[1]}`)!.parameters), id)
     t.true(bytesOf(parameters) !== bytesOf(held[id]!), `${id} has the final model in its last checkpoint`)
   }
-  for (const { best, before } of all('report')[0]!.sites) t.true(best!.loss! < 0.8 * before!.loss)
+  for (const { best, before } of all('report')[0]!.sites) t.true(best!.loss! < 0.8 * before!.loss!)
 })
 
 test.serial('a candidate is not delivered if its very values are no better than the final ones', async t => {

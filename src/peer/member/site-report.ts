@@ -136,7 +136,7 @@ const reportRequest = z.object({ run: z.string().max(128), follow: z.boolean(), 
 const delta = siteReport.extend({ same: z.array(z.string()).optional() })
 
 export const SITE_PROTOCOL = declareProtocol({
-  id: '/murmuration/site/3.0.0',
+  id: '/murmuration/site/4.0.0',
   schemas: { question: reportRequest, answer: delta },
   deadlineMs: 15_000,
   discloses: 'protocol',

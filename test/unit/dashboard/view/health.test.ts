@@ -108,7 +108,7 @@ test('a finished run shows the validation losses of its report, which are the sa
   const told: Recorded = { ...report, sites, type: 'report', omitted: 0, by: 'ben', time: BEGIN + 40_000 }
   const source = sourceOf([...recorded(40, () => false), told, ...['anna', 'ben', 'carl'].map(by => stopped(by, 41))])
   const { totals } = swarmState(source.timeline.head, BEGIN + 99_000, viewContext(source))
-  t.is(totals.validationLoss, (sites[0]!.after!.loss + sites[1]!.after!.loss) / 2)
+  t.is(totals.validationLoss, (sites[0]!.after!.loss! + sites[1]!.after!.loss!) / 2)
 })
 
 test('a peer that comes back clears its alert, and the history keeps it at every later moment', async t => {

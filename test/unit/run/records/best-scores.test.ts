@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { BestScore, ReportedSite } from '../../../../src/core/events/run-report.ts'
+import type { BestScore, Criterion, ReportedSite } from '../../../../src/core/events/run-report.ts'
 import { shareableReport } from '../../../../src/peer/disclosure/disclosure.ts'
 import { agreedBest, lossNoise } from '../../../../src/run/records/best-scores.ts'
 import { reportTable } from '../../../../src/run/records/report-table.ts'
@@ -80,4 +80,43 @@ test('a model that has gained nothing since the start wins only beyond chance', 
 test("the noise of a loop's loss follows its scale, unless the loop names an accuracy", t => {
   t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 4, metrics: {} }), 2 ** -11)
   t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 4, metrics: { accuracy: 1 } }), 1)
+})
+
+/** A site whose metric has risen from 10 to 89 and ended at `final`, all times `unit`, on 1,000 examples. */
+function scoring(final: number, unit = 1, more: Partial<Criterion> = {}): ReportedSite {
+  const criterion: Criterion = { name: 'f1', isHigherBetter: true, ...more }
+  const score = (f1: number) => ({ loss: null, exactMatch: null, count: 1000, metrics: { f1: f1 * unit } })
+  const noise = lossNoise({ ...score(final), loss: Number.NaN, tokens: 0 }, criterion)
+  return site(
+    { loss: 89 * unit, finalLoss: final * unit, noise },
+    { criterion, before: score(10), after: score(final) },
+  )
+}
+
+test("a metric's unit does not decide whether the best model is delivered", t => {
+  for (const unit of [0.01, 1])
+    t.deepEqual(
+      [82, 88, 95].map(final => agreedBest([scoring(final, unit)])),
+      [MODEL, undefined, undefined],
+    )
+})
+
+test('where the trainer would load its best model, only a better final one stays', t => {
+  t.deepEqual(
+    [88.9, 89, 89.1].map(final => agreedBest([scoring(final, 1, { isStrict: true })])),
+    [MODEL, MODEL, undefined],
+  )
+})
+
+test('sites with different criteria keep the final model', t => {
+  t.is(agreedBest([scoring(50), scoring(50)]), MODEL)
+  t.is(agreedBest([scoring(50), scoring(50, 1, { name: 'recall' })]), undefined)
+})
+
+test('the report shows a criterion with its name, unit and direction', t => {
+  const { titles, rows, notes } = reportTable({ model: 'f', bestModel: MODEL, stoppedAt: null, sites: [scoring(82)] })
+  t.deepEqual(titles.slice(-2), ['f1 in best/', 'f1'])
+  t.deepEqual(rows[0]!.slice(-2), ['89.000 at step 20', '10.000 -> 82.000'])
+  t.false(titles.includes('loss'))
+  t.regex(notes[0]!, /^The validation f1 fell from 89.000 in best\/ to 82.000 at the end/)
 })
