@@ -2,6 +2,7 @@
 
 import json
 import warnings
+from concurrent.futures import Future
 from pathlib import Path
 from queue import SimpleQueue
 
@@ -191,3 +192,37 @@ def test_any_names_and_values_of_metrics_fit_the_report():
     Trainer(Model(), args, callbacks=[alone()(murmur_mesh.MurmurCallback)], **data).train()
     metrics = report()["sites"][0]["after"]["metrics"]
     assert (list(metrics.items())[:2], len(metrics)) == ([("f1", 75), ("exact match", 81)], 8)
+
+
+def with_own_loop(model, invitation, directory):
+    optimizer, (batch,) = torch.optim.SGD(model.parameters(), 0.02), DataLoader(rows(1.0), 200)
+    options = {"directory": directory, "total_steps": STEPS, "evaluate": lambda: model(**batch)["loss"], **NETWORK}
+    with murmur_mesh.join(model, optimizer, invitation, **options) as swarm:
+        for each in swarm.batches(DataLoader(rows(4.0), 4)):
+            (loss := model(**each)["loss"]).backward()
+            optimizer.step()
+            optimizer.zero_grad()
+            swarm.step(loss)
+
+
+def with_lightning_joiner(model, invitation, directory):
+    with_lightning(model, lambda kind: kind(invitation, directory=directory, **NETWORK))
+
+
+@pytest.mark.parametrize(("join", "sites"), [(with_own_loop, 2), (with_lightning_joiner, 4)], ids=["loop", "secure"])
+def test_the_best_model_is_also_delivered_with_a_plain_loop_and_in_a_secure_run(join, sites):
+    models, invitation, made = [Model() for _ in range(sites)], Future(), []
+
+    def founder(kind):
+        made.append(kind(directory="run", settings=PATIENT, secure=sites == 4, wait_for=sites, **NETWORK))
+        return made[0]
+
+    def fit(site):
+        if site:
+            return join(models[site], invitation.result(HANG_SECONDS), f"site-{site}")
+        invite = LambdaCallback(on_train_start=lambda *_: invitation.set_result(made[0].swarm.invitation))
+        return with_lightning(models[0], founder, others=[invite])
+
+    together(fit, range(sites))
+    (weight,) = {model.weight.item() for model in models}
+    assert weight == pytest.approx(1, abs=0.5)
