@@ -90,7 +90,7 @@ def test_the_guides_embedding_model(monkeypatch):
     assert site["after"]["loss"] < 0.8 * site["before"]["loss"]
 
 
-def test_the_reward_and_not_the_loss_judges_a_policy():
+def test_a_policy_reports_its_reward_and_no_loss():
     def rewarded(completions, **_):
         return [text.split().count("w7") / 4 for text in completions]
 

@@ -16,7 +16,7 @@ const CONTENTS: Record<CategoryName, string> = {
   decisions:
     "The weight given to a partner, refused models and stop votes, which can depend on validation data. Steps with NaN or reloaded weights. That the site [differs from the others](mistakes.md), and by what factor. An enrolled site's state and error code.",
   validation:
-    'Losses, curves, metrics, the number of validation examples, and whether the model answers with foreign labels.',
+    'Losses, curves, [metrics](pytorch.md#a-trainers-validation), the number of validation examples, and whether the model answers with foreign labels.',
   candidates:
     'The validation loss of parameters that any member proposes for `best/`. A secure run scores only its common mean, which counts as a validation metric.',
   training:

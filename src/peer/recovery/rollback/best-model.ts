@@ -71,17 +71,17 @@ export class BestModel {
     )
     // A majority must have scored it, because a few sites by themselves improve on their own data at the others' cost.
     const isMajority = scores.length > absent.filter(([peer]) => this.#init.isNeeded(peer)).length
-    // The others' scores cannot be verified, so they must not make this site save a model that it finds useless.
-    const own = scores.find(({ peer }) => peer === this.#init.self)
-    // The starting model is exempt: some site may always lose a little by the others' data, and all must decide alike.
-    const isUseless =
-      !isFinal &&
-      !this.#init.isSplit &&
-      !this.current.isStart &&
-      own !== undefined &&
-      [own.before ?? own.loss, this.#currentLoss(own)].every(other => this.#sign * (own.loss - other) > 0)
+    const isUseless = !isFinal && this.isUseless(scores)
     if (!isMajority || isUseless || this.#sign * this.#excess(scores) > 0) return undefined
     return { losses, presumed: Object.fromEntries(absent.slice(-MOST_AUTHORS)) }
+  }
+
+  /** The others' scores cannot be verified, so they must not make this site save a model that it finds useless. */
+  isUseless(scores: readonly SiteScore[]): boolean {
+    const own = scores.find(({ peer }) => peer === this.#init.self)
+    // The starting model is exempt: some site may always lose a little by the others' data, and all must decide alike.
+    if (!own || !this.current || this.current.isStart || this.#init.isSplit) return false
+    return [own.before ?? own.loss, this.#currentLoss(own)].every(other => this.#sign * (own.loss - other) > 0)
   }
 
   /** Returns the best model's step, if that model is clearly better than one with these scores. */

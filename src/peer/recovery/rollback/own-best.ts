@@ -123,6 +123,7 @@ export class OwnBest {
   async onScored(candidate: Candidate, scores: readonly SiteScore[], isStart: boolean): Promise<void> {
     const { best, store } = this.#c
     this.#offers++
+    if (best.isUseless(scores)) return
     const { current } = best
     if (!this.#isJoint) best.current = { ...START, step: 0 }
     const standing = isStart && !this.#isJoint ? START : best.judge(scores)
