@@ -113,7 +113,7 @@ class Training:
         self.privacy = Privacy(watched, entries, roles, options)
         self.shared_metrics = framework.shared_metrics
         self.own_validation = framework.validation if self.privacy.may_evaluate and "evaluate" not in options else None
-        default = self.own_validation and partial(self.own_validation, site, self.shared_metrics or ())
+        default = partial(self.own_validation, site, self.shared_metrics or ()) if self.own_validation else None
         self._evaluate: Callable[[], Evaluation] | None = options.pop("evaluate", default)
         self._anchor = anchor
         if self._evaluate and not self.privacy.may_evaluate:
