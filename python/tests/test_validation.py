@@ -31,13 +31,15 @@ class Model(lightning.LightningModule):
 
     def __init__(self):
         super().__init__()
+        self.first = torch.nn.Parameter(torch.zeros(3))  # gives the weight other places in a peer and in a file
         self.weight = torch.nn.Parameter(torch.zeros(1))
 
     def forward(self, labels):
         if not self.training:
             SCORED.append(self)
         noise = 0.01 * torch.randn(1) * self.training  # shows whether validation has drawn from the generator
-        return {"loss": (self.weight + noise - labels).square().mean(), "logits": self.weight.expand(len(labels))}
+        loss = (self.weight + noise - labels).square().mean() + self.first.square().sum()
+        return {"loss": loss, "logits": self.weight.expand(len(labels))}
 
     def training_step(self, batch):
         self.log("train_height", self.weight.sum())

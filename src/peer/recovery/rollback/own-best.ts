@@ -1,5 +1,6 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { remember } from '../../../core/math/remember.ts'
+import { alignStored } from '../../../core/model/aligned-layout.ts'
 import { abortable } from '../../../core/time/deadline.ts'
 import { hashLong, release } from '../../../core/vectors/long-vector.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
@@ -103,7 +104,9 @@ export class OwnBest {
     const isKnown = finalScorersOf(this.#c).length === 0 && !this.isUnconfirmed
     // Another site's model may replace the file before it is this site's turn.
     const stored = !isKnown && beats() ? await checkpoints.kept?.read('best') : undefined
-    const parameters = stored && (await copyOf(trainer, stored.parameters).finally(() => release(stored.parameters)))
+    const parameters =
+      stored &&
+      (await copyOf(trainer, alignStored(trainer.layout, stored.parameters)).finally(() => release(stored.parameters)))
     const own = parameters && { ...scorecard.best!, parameters, isStart: best.current?.isStart }
     try {
       scoring.onTrainingOver()
