@@ -49,7 +49,7 @@ const after = (label: string, link: string, value: string, flags = 'gimud'): Reg
 
 const PATTERNS: readonly (readonly [DetailKind, RegExp])[] = [
   // Only a colon can introduce a sentence.
-  ['password', after(PASSWORD, COLON, String.raw`(?!(?<=:[^\p{L}=]{0,12})${SENTENCE})${NO_SECRET}${SECRET}`)],
+  ['password', after(`${PASSWORD}|pw`, COLON, String.raw`(?!(?<=:[^\p{L}=]{0,12})${SENTENCE})${NO_SECRET}${SECRET}`)],
   ['password', after('passphrase', `${ANY_LINK}(?<=["“])`, String.raw`\p{L}[\p{L}\p{N} ]{3,127}(?=\\?["”])`)],
   ['password', after(PASSWORD, `(?:${VERB}| )`, UNLIKE_A_WORD + NO_SECRET + SECRET)],
   ['password', after(PASSWORD, String.raw` (?:is|was|to) \\?["'“‘]`, String.raw`${SECRET}(?=\\?["'”’])`)],
@@ -72,7 +72,7 @@ const PATTERNS: readonly (readonly [DetailKind, RegExp])[] = [
 
 /** A quick test that rules out most text before the patterns run. */
 const SOME_LABEL =
-  /pass[wpc]|pwd|kennwort|de\spasse|contraseña|pin(?:[^a-z]|code|number)|birth|d\.?o\.?b|born\s|geburts|add?ress|anschrift|name\W{0,3}[:=]|patient\W{0,3}:/i
+  /pass[wpc]|pw|kennwort|de\spasse|contraseña|pin(?:[^a-z]|code|number)|birth|d\.?o\.?b|born\s|geburts|add?ress|anschrift|name\W{0,3}[:=]|patient\W{0,3}:/i
 
 /** Finds passwords, PINs, dates of birth, postal addresses and names that follow their label. */
 export const findLabelled: Finder = text => {

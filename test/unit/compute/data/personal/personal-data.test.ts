@@ -218,6 +218,7 @@ test('a word that begins a sentence is no password, and a pin of a chip is no PI
 test('a plain word that fills its field is a password, and so is any word with digits or signs', t => {
   const cases = {
     'Password: sunshine': 'sunshine',
+    'Login is jdoe, pw: Hunter2!x': 'Hunter2!x',
     'Use the password: sunshine. Then change it.': 'sunshine',
     'Here is your password: sunshine, please change it': 'sunshine',
     '[password: sunshine]': 'sunshine',
