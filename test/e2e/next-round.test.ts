@@ -273,6 +273,16 @@ test.serial('a round starts from any kept one, and the finished model is offered
   t.deepEqual((await openCheckpoint('a', () => {})).state.parameters, first.parameters)
 })
 
+test.serial('a report says so if another round is the current one', async t => {
+  enter()
+  await alone()
+  await alone('--round', '2', '--no-start-over', '--learning-rate', '0.002')
+  const warnings = async (): Promise<string> => (await murmurInProcess('report', 'a').ended).stderr
+  t.notRegex(await warnings(), /This is the report/)
+  await murmur('adopt', '1', '-d', 'a')
+  t.regex(await warnings(), /report of round 2\. The current model is that of round 1, in .*rounds.1/)
+})
+
 test.serial('old rounds are deleted, but not the current one or the one in service', async t => {
   enter()
   // A round that gains nothing hands on its start, and the same settings would then repeat its final model.

@@ -81,6 +81,7 @@ test.serial('no command takes an undone model, unless its folder is named', asyn
   for (const command of [...commands('a'), ['serve', 'a', '--port', '0'], ['compare', 'a']])
     await t.throwsAsync(murmur(...command), { code: 'USAGE', message: /are undone: .*checkpoints for the undone/ })
   t.false(existsSync('out.gguf'))
+  t.regex((await murmurInProcess('report', 'a').ended).stderr, /report of round 1, which is undone/)
   for (const command of commands(join('a', 'checkpoints'))) await murmur(...command)
   t.true(existsSync('out.gguf'))
 })

@@ -36,9 +36,11 @@ async function showReport(
   { html, force, internal = false }: ReportOptions,
   given: string,
 ): Promise<void> {
-  const { readRunReport, writeReportPage } = await import('../../tasks/report/read-report.ts')
+  const { notCurrentText, readRunReport, writeReportPage } = await import('../../tasks/report/read-report.ts')
   const read = await readRunReport(given, { isInternal: internal || html === undefined }, signal)
   const { path, report, specification, protection, arms, demo, partners, statement } = read
+  const notCurrent = await notCurrentText(read)
+  if (notCurrent) output.warn(notCurrent)
   const result = { ...report, ...(internal && protection && { protection }) }
   if (html !== undefined) {
     const file = html === true ? 'report.html' : html

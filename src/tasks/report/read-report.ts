@@ -3,7 +3,7 @@ import type { RunReport } from '../../core/events/run-report.ts'
 import { chosenRun } from '../../run/checkpoint/continued-run.ts'
 import { innerDirectoryHint } from '../../run/checkpoint/inner-directory.ts'
 import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
-import { currentRound } from '../../run/checkpoint/stored-rounds.ts'
+import { currentRound, undoneFolder } from '../../run/checkpoint/stored-rounds.ts'
 import { algorithmsOf } from '../../run/migrations/masked-run.ts'
 import { demoComparisonText, readDemoComparison } from '../../run/records/demo-comparison.ts'
 import { readReport } from '../../run/records/report-files.ts'
@@ -47,6 +47,15 @@ export async function readRunReport(
   const statement = protection && statementOf(protection, audience)
   const demo = compared && demoComparisonText(compared)
   return { path, report, specification, protection, statement, arms, demo, partners: partnersText(report, protection) }
+}
+
+/** Says so if the directory does not offer the model of its report, as after `murmur adopt`. */
+export async function notCurrentText({ path, report, specification }: SiteReport): Promise<string | undefined> {
+  const subject = `This is the report of round ${specification?.round ?? 1}`
+  if (await undoneFolder(path)) return `${subject}, which is undone`
+  const current = await currentRound(path)
+  if (!current || current.model === report.model || current.directory === runPaths(path).root) return undefined
+  return `${subject}. The current model is that of round ${current.round}, in ${current.directory}`
 }
 
 async function whyNoReport(path: string, specification: RunSpecification | undefined): Promise<string> {
