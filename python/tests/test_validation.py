@@ -1,5 +1,7 @@
 """The callbacks take their trainer's own validation and metrics, and leave its training as it is."""
 
+# Tier: usual, because no other file checks which model the sites of a trainer deliver.
+
 import json
 import warnings
 from concurrent.futures import Future
