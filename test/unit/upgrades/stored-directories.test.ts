@@ -11,6 +11,7 @@ import { readEarlierSites } from '../../../src/run/checkpoint/earlier-sites.ts'
 import { openCheckpoint } from '../../../src/run/checkpoint/open-checkpoint.ts'
 import { readPrivacy } from '../../../src/run/checkpoint/privacy-file.ts'
 import { readRunSpecification, runPaths } from '../../../src/run/checkpoint/run-directory.ts'
+import { undoneFolder } from '../../../src/run/checkpoint/stored-rounds.ts'
 import { openLanguageModel } from '../../../src/run/model/open-language-model.ts'
 import { findModel } from '../../../src/run/model-files/find-model.ts'
 import { readSources } from '../../../src/run/model-files/model-sources.ts'
@@ -60,7 +61,8 @@ async function checkModel(t: ExecutionContext, root: string, run: string): Promi
   const { stages, experts } = runFeatures(specification)
   if (stages || experts || specification.model.kind === 'external') return
   const places = { audience: 'home', fetchShards: () => Promise.reject(new Error('no shard is missing')) } as const
-  const model = await openLanguageModel(await findModel(root, { signal }), places, () => {}, signal)
+  const named = (await undoneFolder(root)) ?? root
+  const model = await openLanguageModel(await findModel(named, { signal }), places, () => {}, signal)
   t.true(model.memory.parameters.some(Boolean) && model.memory.parameters.every(Number.isFinite))
 }
 
